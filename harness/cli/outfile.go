@@ -50,14 +50,15 @@ type outputs struct {
 	stdin  fs.FileInfo // nil if standard input is not a file
 	// newDirs are the directories that makeDir has created, the innermost first.
 	newDirs   []string
-	interrupt func() // see outFile
+	interrupt func()                 // see outFile
+	stdout    *terminal.StickyWriter // may be nil
 }
 
 // newOutputs returns an empty set of output files for a command. It will refuse to open any of inputs, or any file from commandInputs.
 func newOutputs(cmd *cobra.Command, inputs ...string) outputs {
 	o := outputs{inputs: append(commandInputs(cmd), inputs...), stdin: statStdin(cmd)}
 	if stdout, ok := terminal.Unescaped(cmd.OutOrStdout()).(*terminal.StickyWriter); ok {
-		o.interrupt = stdout.OnClosedPipe
+		o.stdout, o.interrupt = stdout, stdout.OnClosedPipe
 	}
 	return o
 }

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/report/junit"
 	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -24,6 +27,8 @@ type saveFlags struct {
 	appendRuns bool
 	// baseline describes the older build that --against names, or is empty without that flag.
 	baseline string
+	// faults names the faults of a run in the HTML report. It is nil except in a soak.
+	faults func(report.Run) string
 }
 
 // titleUsage describes the flag --title.
@@ -42,11 +47,13 @@ func (s *saveFlags) addJUnit(f *pflag.FlagSet) {
 
 // saver saves the runs of a command. A nil saver saves nothing. Its methods are safe for concurrent use.
 type saver struct {
-	page     io.Writer // the HTML report, or nil
-	title    string    // the report's heading; empty for the default
-	runs     *outFile  // the --record file, or nil
-	junit    *outFile  // the --junit file, or nil
-	baseline string    // a description of the baseline; empty without --against
+	page     io.Writer               // the HTML report, or nil
+	title    string                  // the report's heading; empty for the default
+	runs     *outFile                // the --record file, or nil
+	junit    *outFile                // the --junit file, or nil
+	baseline string                  // a description of the baseline; empty without --against
+	faults   func(report.Run) string // see saveFlags
+	stdout   *terminal.StickyWriter  // the command's standard output, or nil
 
 	mu       sync.Mutex // guards the fields below
 	cases    junit.Report
@@ -65,7 +72,7 @@ func (s *saveFlags) open(o *outputs) (*saver, error) {
 	if s.page == "" && s.runs == "" && s.junit == "" {
 		return nil, nil
 	}
-	k := &saver{title: s.title, baseline: s.baseline}
+	k := &saver{title: s.title, baseline: s.baseline, faults: s.faults, stdout: o.stdout}
 	var page *outFile
 	for _, one := range []struct {
 		flag, name string
@@ -171,12 +178,13 @@ func (s *saver) replace(summary string, cases junit.Report, pageRuns func(saved 
 // had anything to keep, nothing is written.
 func (s *saver) close(err *error) {
 	if s != nil && (s.count > 0 || *err == nil) {
-		*err = errors.Join(*err, s.write())
+		*err = errors.Join(*err, s.write(err))
 	}
 }
 
-// write writes the page and the JUnit XML. The error says what could not be written.
-func (s *saver) write() error {
+// write writes the page and the JUnit XML. The error says what could not be written. outcome points to the error of the command that
+// made the runs. It is nil for recorded runs, whose page then has no verdict, because a record does not have the exit status.
+func (s *saver) write(outcome *error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	title := s.title
@@ -189,14 +197,54 @@ func (s *saver) write() error {
 	}
 
 	err := s.writeErr
-	if s.page != nil {
-		err = errors.Join(err, page.Write(s.page, s.pageRuns.Runs, page.Options{Title: title, Summary: s.summary}))
-	}
 	if s.junit != nil {
 		err = errors.Join(err, s.cases.Write(s.junit))
+	}
+	// The page comes last, because the other outputs can change the exit status that it reports.
+	if s.page != nil {
+		o := page.Options{Title: title, Summary: s.summary, Faults: s.faults}
+		if outcome != nil {
+			o.Verdict, o.Passed = s.verdict(*outcome, err)
+		}
+		err = errors.Join(err, page.Write(s.page, s.pageRuns.Runs, o))
 	}
 	if err != nil {
 		return incompleteError{err}
 	}
 	return nil
+}
+
+// verdict returns the first line of the HTML report. It follows from the same errors as the exit status, so the two agree.
+func (s *saver) verdict(err, writeErr error) (line string, passed bool) {
+	if s.stdout != nil {
+		writeErr = errors.Join(writeErr, s.stdout.Err())
+	}
+	if writeErr != nil {
+		err = errors.Join(err, incompleteError{writeErr})
+	}
+	if err == nil {
+		why := "no run failed"
+		if slices.ContainsFunc(s.pageRuns.Runs, func(r report.Run) bool { return r.Outcome == record.Failed }) {
+			why = "no failure is new or unexpected"
+		}
+		return "Passed (exit status 0): " + why + ".", true
+	}
+
+	code := exitCode(err)
+	why := strings.TrimSpace(err.Error())
+	causes := slices.DeleteFunc(findings(err), func(f finding) bool { return exitCode(f) != code })
+	if len(causes) > 0 {
+		why = causes[0].title
+		if namesProblem := code == exitFailed && strings.Contains(why, ": "); !namesProblem {
+			why += ": " + strings.TrimSpace(causes[0].text)
+		}
+	}
+	why, _, _ = strings.Cut(why, "\n")
+	why, _, _ = strings.Cut(why, ". ")
+	why = strings.TrimSuffix(cmp.Or(why, "see the runs below"), ".")
+	if len(causes) > 1 {
+		why += fmt.Sprintf(" (and %d more)", len(causes)-1)
+	}
+	word := map[int]string{exitFailed: "FAILED", exitUsage: "Could not run", exitNotJudged: "Undecided"}[code]
+	return fmt.Sprintf("%s (exit status %d): %s.", word, code, why), false
 }

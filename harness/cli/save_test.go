@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,6 +36,7 @@ func TestRecordedRunsReproduceReport(t *testing.T) {
 	} {
 		c := call(t.Context(), append(words, "--record", runs, "--report", page, "--title", "Ours & theirs")...)
 		require.NotEqual(t, exitUsage, c.code, c.stderr)
+		require.Contains(t, verdictOf(t, page), fmt.Sprintf("(exit status %d)", c.code))
 		list := mustReadRuns(t, runs)
 		require.NotEmpty(t, list)
 		for _, r := range list {
@@ -50,7 +52,7 @@ func TestRecordedRunsReproduceReport(t *testing.T) {
 		require.NoError(t, err)
 		other, err := os.ReadFile(again)
 		require.NoError(t, err)
-		require.Equal(t, string(one), string(other), "the page of kept runs is that of the runs")
+		require.Equal(t, verdictLine.ReplaceAllString(string(one), ""), string(other), "only the exit status is not recorded")
 		require.Contains(t, string(one), list[0].Scenario)
 		require.Contains(t, string(one), "<h1>Ours &amp; theirs</h1>")
 	}

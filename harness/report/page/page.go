@@ -40,6 +40,11 @@ const DefaultMost = 200
 
 // Options say how a page is made. The zero value is ready to use.
 type Options struct {
+	// Verdict is the first line, which says whether the command passed, and why. Empty: there is no such line. Passed sets its colour.
+	Verdict string
+	Passed  bool
+	// Faults, if not nil, names the faults of a run. The table then shows them in place of the run's scenario.
+	Faults func(report.Run) string
 	// Title is the heading. Empty: "Stormwatch", or the name of the run if there is only one.
 	Title string
 	// Summary follows the heading. Empty: a count of the runs and problems, or what happened in the only run.
@@ -78,7 +83,10 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	if o.Live != "" {
 		connect = "'self'"
 	}
+	causes := table(groups, o.Faults)
 	err = layout.Execute(w, struct {
+		Options                             Options
+		Columns                             map[string]bool
 		Title, Policy, Summary, About, Left string
 		Style, Live, Data, Script           template.HTML
 		Problems                            []problem
@@ -88,7 +96,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Runs                                int
 		Causes                              []causeGroup
 	}{
-		Title: o.Title,
+		Options: o, Title: o.Title, Columns: filledColumns(causes),
 		Policy: "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
 			"; style-src " + hash(style) + "; script-src " + hash(script),
 		Problems: problems, Fixes: fixesOf(problems),
@@ -96,7 +104,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Style:  template.HTML("<style>" + style + "</style>"),
 		Script: template.HTML("<script>" + script + "</script>"),
 		Data:   template.HTML(`<script type="application/json" id="data">` + data + "</script>"),
-		Legend: lanes.Legend(selected), Filters: filters(selected), Runs: len(selected), Causes: table(groups),
+		Legend: lanes.Legend(selected), Filters: filters(selected), Runs: len(selected), Causes: causes,
 	})
 	if err != nil {
 		return fmt.Errorf("write the page of %d runs: %w", len(runs), err)

@@ -83,3 +83,15 @@ func TestFiftyRunPageIsSmall(t *testing.T) {
 func TestPageReturnsWriterError(t *testing.T) {
 	require.ErrorContains(t, page.Write(&testutil.FullDisk{}, sample.Many(1), page.Options{}), "write the page of 1 runs: disk full")
 }
+
+func TestTableLeavesOutEmptyColumns(t *testing.T) {
+	runs := []report.Run{{Scenario: "a", Manager: "m", Outcome: "passed"}, {Scenario: "b", Outcome: "passed"}}
+	text := render(t, runs, page.Options{})
+	require.Equal(t, 4, strings.Count(text, `<th scope="col"`), "scenario, verdict, manager and seed")
+	require.Equal(t, 2*4, strings.Count(text, "<td data-key"))
+	require.Contains(t, text, `colspan="4"`)
+
+	text = render(t, append(runs, sample.HungLeader()), page.Options{})
+	require.Contains(t, text, ">Recovery</button>")
+	require.Contains(t, text, ">Failed</button>")
+}

@@ -20,6 +20,7 @@ type causeGroup struct {
 // row is a run's row in the table.
 type row struct {
 	ID, Scenario, Manager, Engine, Workload string
+	Faults                                  string
 	Seed                                    uint64
 	Runs                                    int
 	Verdict, Class, Mark, Failed            string
@@ -33,8 +34,8 @@ var outcomes = []struct {
 	mark    string
 }{{record.Failed, "✗"}, {record.NotJudged, "?"}, {record.Passed, "✓"}, {record.Skipped, "–"}}
 
-// table makes the rows of runs that are grouped by their causes.
-func table(groups [][]report.Run) []causeGroup {
+// table makes the rows of runs that are grouped by their causes. faults is [Options.Faults].
+func table(groups [][]report.Run, faults func(report.Run) string) []causeGroup {
 	list := make([]causeGroup, len(groups))
 	n := 0
 	for i, runs := range groups {
@@ -56,12 +57,31 @@ func table(groups [][]report.Run) []causeGroup {
 			if r.Inevitable != nil {
 				one.Failed += " (shrunk)"
 			}
+			if faults != nil {
+				one.Faults = faults(r)
+			}
 			one.setRecovery(r)
 			list[i].Rows = append(list[i].Rows, one)
 			n++
 		}
 	}
 	return list
+}
+
+// filledColumns returns the set of the columns that the table shows. It leaves out those that are empty in every row.
+func filledColumns(groups []causeGroup) map[string]bool {
+	filled := map[string]bool{"Scenario": true, "Verdict": true, "Seed": true}
+	for _, g := range groups {
+		for _, r := range g.Rows {
+			cells := []string{r.Manager, r.Engine, r.Workload, r.Recovery, r.Bound, r.Failed}
+			for i, column := range []string{"Manager", "Engine", "Workload", "Recovery", "Bound", "Failed"} {
+				if cells[i] != "" {
+					filled[column] = true
+				}
+			}
+		}
+	}
+	return filled
 }
 
 // heading returns the heading for a group of runs with the same cause, given its first run.
