@@ -156,3 +156,23 @@ func (m *meter) HandleRPC(_ context.Context, event stats.RPCStats) {
 		}
 	}
 }
+
+func TestQuietClusterAndSlowCallbackCostNoRead(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		var reads, changes atomic.Int64
+		follower := &Follower{Client: etcd.Client(), Prefix: prefix}
+		follower.Replace = func(*clientv3.GetResponse) {
+			reads.Add(1)
+			time.Sleep(2 * idleTimeout)
+		}
+		follower.Apply = func(events []*clientv3.Event) { changes.Add(int64(len(events))) }
+		etcd.Put(prefix+"key", "read")
+		go func() { _ = follower.Run(t.Context()) }() // it returns the context's error
+
+		time.Sleep(2 * time.Minute)
+		etcd.Put(prefix+"key", "watched")
+		time.Sleep(time.Second)
+		require.EqualValues(t, 1, reads.Load())
+		require.EqualValues(t, 1, changes.Load())
+	})
+}

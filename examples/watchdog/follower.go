@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,7 +111,9 @@ func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, id
 		if err != nil {
 			return err
 		}
+		idle.Stop() // the time of a callback does not count
 		f.Replace(list)
+		idle.Reset(idleTimeout)
 		f.revision.Store(list.Header.Revision)
 	}
 	return f.watch(ctx, member, idle)
@@ -125,7 +128,10 @@ func (f *Follower) watch(ctx context.Context, member *grpc.ClientConn, idle *tim
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 
-	responses := watcher.Watch(ctx, f.Prefix, clientv3.WithPrefix(), clientv3.WithRev(f.revision.Load()+1))
+	// etcd answers no progress request for a watch of a future revision, so on a quiet cluster the idle timer would fire. The watch
+	// therefore starts at the revision that was already delivered, and deliver skips that revision.
+	start := f.revision.Load()
+	responses := watcher.Watch(ctx, f.Prefix, clientv3.WithPrefix(), clientv3.WithRev(start))
 	progress.Go(func() {
 		for sleep(ctx, progressInterval) {
 			_ = watcher.RequestProgress(ctx) // if this fails, the idle timer fires
@@ -135,19 +141,22 @@ func (f *Follower) watch(ctx context.Context, member *grpc.ClientConn, idle *tim
 		if err := response.Err(); err != nil {
 			return err
 		}
+		idle.Stop()
+		f.deliver(response, start)
 		idle.Reset(idleTimeout)
-		f.deliver(response)
 	}
 	return context.Cause(ctx)
 }
 
-// deliver applies the events of a response, and advances the revision after which the watch resumes.
-func (f *Follower) deliver(response clientv3.WatchResponse) {
+// deliver applies the events of a response, except those of the revision start, and advances
+// the revision after which the watch resumes.
+func (f *Follower) deliver(response clientv3.WatchResponse, start int64) {
+	events := slices.DeleteFunc(response.Events, func(e *clientv3.Event) bool { return e.Kv.ModRevision == start })
 	switch {
-	case len(response.Events) > 0:
-		f.Apply(response.Events)
+	case len(events) > 0:
+		f.Apply(events)
 		// During a backlog, the header's revision is ahead of the events. To resume from there would skip the rest of the backlog.
-		last := response.Events[len(response.Events)-1]
+		last := events[len(events)-1]
 		f.revision.Store(last.Kv.ModRevision)
 	case response.IsProgressNotify():
 		f.revision.Store(max(f.revision.Load(), response.Header.Revision))

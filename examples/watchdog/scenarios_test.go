@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,10 +27,7 @@ type loop func(*Follower, context.Context) error
 var runWatchdog loop = (*Follower).Run
 
 // stillFailing lists the scenarios that the watchdog does not cure. README.md explains them.
-var stillFailing = []string{
-	"one-watch-silent", "progress-answered-events-withheld",
-	"reset-while-quiet", "progress-dropped-among-many", "progress-dropped-after-reload",
-}
+var stillFailing = []string{"one-watch-silent", "progress-answered-events-withheld"}
 
 func TestWatchdogCuresStaleMembers(t *testing.T) {
 	for _, name := range []string{"hung-leader-disk", "hung-follower-disk", "slow-leader-deposed"} {
@@ -63,6 +61,8 @@ func TestShortHangOnQuietClusterIsHarmless(t *testing.T) {
 	plain, watchdog := runBoth(t, hang.Scenario("short-hang"))
 	require.Equal(t, record.Passed, plain.Outcome, plain)
 	require.Equal(t, record.Passed, watchdog.Outcome, watchdog)
+	duringHang := slices.DeleteFunc(watchdog.Record.Watches, func(w record.Watch) bool { return w.Opened < 15*time.Second })
+	require.Empty(t, duringHang, "the watch has moved")
 }
 
 func TestLongDelayPreventsMove(t *testing.T) {

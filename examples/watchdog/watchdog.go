@@ -52,8 +52,7 @@ func (f *Follower) shouldMove(ctx context.Context, otherRevision int64) bool {
 	if member.GetState() != connectivity.Ready {
 		return true
 	}
-	// If the watch lacks nothing, a move can only harm it. On a quiet cluster, the new watch would start ahead of its member's revision.
-	// etcd ignores progress requests for such a watch, so the idle timeout would fire again and again until the next write.
+	// If the watch lacks nothing, a move can only harm it, since it costs a new watch and a login on a cluster that is already in trouble.
 	if otherRevision <= f.revision.Load() {
 		return false
 	}
