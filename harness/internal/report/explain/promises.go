@@ -48,8 +48,8 @@ func (p Promise) Explanation() string { return withCode(p.text) }
 // OwnerWithDeadline returns an election and a lock in Go that stop before their lease can expire, in Markdown.
 func OwnerWithDeadline() string {
 	return withCode("In Go, `Lead` is an election with such a deadline; call it under `Retry`. `Lock` makes a lock of it.\n" +
-		"Neither moves away from a hung leader of etcd, which keeps getting a share of the requests. There is\n" +
-		"then still at most one owner, but the owner may step down, and a takeover may be slow.\n\n" +
+		"Neither avoids a hung leader of etcd, which keeps getting a share of their requests. There is then\n" +
+		"still at most one owner, but the owner may step down, and a takeover may be slow.\n\n" +
 		"Code: Lead Lock")
 }
 

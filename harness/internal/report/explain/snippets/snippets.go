@@ -9,10 +9,10 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -172,9 +172,9 @@ func (l *Lease) Revoke(ctx context.Context) {
 
 // Renew renews the lease once. It returns errLost if the key no longer has this lease.
 func (l *Lease) Renew(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, l.ttl/5)
+	renewal, cancel := context.WithTimeout(ctx, l.ttl/5)
 	defer cancel()
-	_, err := l.client.KeepAliveOnce(ctx, l.id)
+	_, err := l.client.KeepAliveOnce(renewal, l.id)
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return errLost
 	}
@@ -182,16 +182,16 @@ func (l *Lease) Renew(ctx context.Context, key string) error {
 		return err
 	}
 
-	// If this read fails, the lease is still renewed, and the next call checks the key again.
-	if response, err := l.client.Get(ctx, key); err == nil && !l.isOn(response.Kvs) {
+	check, cancel := context.WithTimeout(ctx, l.ttl/5)
+	defer cancel()
+	lease, err := l.client.TimeToLive(check, l.id, clientv3.WithAttachedKeys())
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(lease.Keys, func(attached []byte) bool { return string(attached) == key }) {
 		return errLost
 	}
 	return nil
-}
-
-// isOn reports whether the result of a read is a key with this lease.
-func (l *Lease) isOn(keys []*mvccpb.KeyValue) bool {
-	return len(keys) > 0 && keys[0].Lease == int64(l.id)
 }
 
 // Hold renews the lease of a key. It returns when the key is lost, or shortly before it can expire.
@@ -251,7 +251,11 @@ func (l *Lease) create(ctx context.Context, key string) (won bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return response.Succeeded || l.isOn(response.Responses[0].GetResponseRange().Kvs), nil
+	if response.Succeeded {
+		return true, nil
+	}
+	holder := response.Responses[0].GetResponseRange().Kvs[0]
+	return holder.Lease == int64(l.id), nil
 }
 
 // Lead tries once to win, and then works while it holds the key. work must run until its context
