@@ -17,7 +17,11 @@ import (
 // that likely, a short run finds out: the first member refuses connections, and the code must connect to another.
 func usesOneEndpoint(ctx context.Context, e Engine, s Scenario, c Candidate, o Options, r *Result) bool {
 	isLab := o.OnWorkloadChange != nil
-	if r.Outcome != record.Failed || c.OneEndpoint || c.kind().Separate || isLab || s.trial != nil || len(s.Clusters[0].Names()) == 1 {
+	onlyLeaks := !slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Check != rule.Leaks })
+	if r.Outcome != record.Failed || onlyLeaks {
+		return false
+	}
+	if c.OneEndpoint || c.kind().Separate || isLab || s.trial != nil || len(s.Clusters[0].Names()) == 1 {
 		return false
 	}
 	// Each change of the target may put another member first. With a password, the client that the code receives connects to all members

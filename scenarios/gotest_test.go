@@ -231,7 +231,7 @@ func TestProblemOfEveryScenarioIsPrintedOnce(t *testing.T) {
 	require.Equal(t, 2, strings.Count(text, "stormwatch explain close-leak"), "want it in one subtest and in the summary: %s", text)
 	require.Equal(t, 2, strings.Count(text, "only close-leak, as in every scenario above"), text)
 	require.Regexp(t, `(?s)1\. stale-watch.*2\. close-leak`, text)
-	require.Contains(t, text, "close-leak shows in 4 scenarios, whatever their fault. 3 of them have no other problem.")
+	require.Contains(t, text, "close-leak shows in 4 scenarios. 3 of them have no other problem.")
 }
 
 func TestSavedScheduleKeepsItsSeed(t *testing.T) {

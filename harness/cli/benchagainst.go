@@ -18,6 +18,7 @@ import (
 // openBenchBaseline returns the build that --against names, or nil without that flag.
 func (b *benchmark) openBenchBaseline(cmd *cobra.Command, list []*series) (*gate.Build, error) {
 	tested := b.testbed
+	tested.common.Workload = list[0].Workload
 	if b.client.Program == nil {
 		tested.manager, _ = b.catalogue.candidate(list[0].Manager) // the series has come from the catalogue
 	}

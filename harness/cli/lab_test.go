@@ -176,6 +176,8 @@ func TestLabUsageErrors(t *testing.T) {
 	short := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(short, []byte("short"), 0o600))
 	for want, args := range map[string][]string{
+		"want exec or --manager":                   {"--stale-leader", "--view", "http://" + refusingAddress(t) + "/"},
+		"want --members 3 or 5":                    {"--stale-leader", "--members", "1"},
 		"no manager is called":                     {"--manager", "polling-twice"},
 		"[manager view]":                           {"--manager", "polling", "--view", "http://" + refusingAddress(t) + "/"},
 		"want a URL such as http://127.0.0.1:8080": {"--view", "127.0.0.1:8080"},

@@ -98,3 +98,26 @@ func watchWhileMemberAnswers(ctx context.Context, endpoint string, cache *snippe
 		cancel()
 	}
 }
+
+func TestClientThatHandlesARestoreIsNotBlamedForIt(t *testing.T) {
+	testutil.SkipIfShort(t)
+	c := cacheOf(func(ctx context.Context, c *clientv3.Client, cache *snippets.Cache) error {
+		ctx, restart := context.WithCancel(ctx)
+		defer restart()
+		go func() {
+			var newest int64
+			for snippets.Pause(ctx, time.Second) {
+				if _, revision, err := snippets.Load(ctx, c, services); err == nil && revision < newest {
+					restart()
+				} else {
+					newest = max(newest, revision)
+				}
+			}
+		}()
+		return snippets.Follow(ctx, c, services, cache)
+	})
+	steps, err := schedule.Parse("2s Backup(alpha); 10s Restore(alpha); 50s for 40s HangDisk(alpha/watched); until 100s")
+	require.NoError(t, err)
+	r := harness.Execute(t.Context(), virtual.New(t, 1), steps.Scenario("restore"), c, harness.Options{Seed: 1})
+	require.Equal(t, []string{"stale-watch"}, problemsOf(r), r)
+}

@@ -123,18 +123,29 @@ var revisionWentBack = rules{when(wasStaleOrIncomplete).say(findWatchAheadOfRest
 // kept that watch whatever it read, as a client does that checks its watch only for being behind.
 func findWatchAheadOfRestore(f *failure) string {
 	for _, restore := range f.Restores {
-		since := filter(f.watches(), func(w record.Watch) bool { return between(w.Opened, restore.At, f.v.At) })
-		neverRead := !f.readAgain(restore.At) && slices.ContainsFunc(since, func(w record.Watch) bool {
-			return w.Ahead && !f.triedToRead(w.Opened)
+		neverRead := !f.readAgain(restore.At) && slices.ContainsFunc(f.watches(), func(w record.Watch) bool {
+			return w.Ahead && between(w.Opened, restore.At, f.v.At) && !f.triedToRead(w.Opened)
 		})
-		keptWatch := len(since) > 0 && !slices.ContainsFunc(since, func(w record.Watch) bool { return !w.Ahead }) &&
-			f.Ended(since[len(since)-1].Closed) > f.v.At
-		if restore.Cluster == f.v.Cluster && (neverRead || keptWatch) {
+		if restore.Cluster == f.v.Cluster && (neverRead || f.readBehindItsWatch(restore.At)) {
 			return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
 				restore.Revision, record.Stamp(restore.At))
 		}
 	}
 	return ""
+}
+
+// readBehindItsWatch reports whether the manager's last watch began after the time since, and a later read showed that etcd had not
+// reached that watch's revision.
+func (f *failure) readBehindItsWatch(since time.Duration) bool {
+	isLacked := f.lackedKeys()
+	starts := filter(f.log.Starts, func(s delivery.Start) bool { return between(s.At, since, f.v.At) && isLacked(s.Range) })
+	if len(starts) == 0 {
+		return false
+	}
+	last := starts[len(starts)-1]
+	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
+		return u.Source == delivery.Read && between(u.At, last.At, f.v.At) && u.Revision+1 < last.Revision
+	})
 }
 
 // newestRevision returns the highest revision of keys that the manager had received. It considers all deliveries before the time events,

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// PrintCommon prints a line for each new problem that almost every scenario has, and that therefore needs no fault. The line says how many
+// PrintCommon prints a line for each new problem that almost every scenario has, such as one that needs no fault. The line says how many
 // scenarios have no other problem. It also prints the [StartsOnceHint], if there is one.
 func PrintCommon(out io.Writer, results []*harness.Result) {
 	judged, all := judgedRuns(results), Of(results)
@@ -21,7 +21,7 @@ func PrintCommon(out io.Writer, results []*harness.Result) {
 			return hasIt(r) && !slices.ContainsFunc(all, func(other *Problem) bool { return other != p && slices.Contains(other.Runs, r) })
 		}
 		if with := numScenarios(judged, hasIt); with > 2 && isAlmostAll(with, numScenarios(judged, isJudged)) {
-			fmt.Fprintf(out, "\n%s shows in %d scenarios, whatever their fault. %d of them have no other problem.\n",
+			fmt.Fprintf(out, "\n%s shows in %d scenarios. %d of them have no other problem.\n",
 				rank.FullName(p.Verdict), with, numScenarios(judged, hasOnlyIt))
 		}
 	}
