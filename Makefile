@@ -20,7 +20,7 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-19s %s\n", $$1, $$2 }' Makefile
 	@echo; echo 'The steps of make night, and other slow targets, are in .ci/night.mk.'
 
-docs: ## the generated parts of the docs: the commands, the scenario index, the checks, the fixes, the failpoints and the README's picture
+docs: ## the generated parts of the docs: the scenario index, the checks, the fixes, the failpoints and the README's picture
 	go test ./harness/internal/repotest ./harness/cli -run TestGenerated -update -count 1
 
 # The compiler and the linker get a lower priority, so that they do not stall the tests that already run. They are short-lived, so
@@ -76,8 +76,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	cd examples && go vet ./...
 	cd examples/service && go vet ./...
 	$(TOOL) staticcheck ./...
-	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
-	sed -n '/^name: scenarios$$/,/^```$$/p' docs/ci.md | sed '$$d' | $(TOOL) actionlint -shellcheck= -pyflakes= -stdin-filename docs/ci.md -
+	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml deploy/*-workflow.yaml
 
 bench: ## the benchmarks: failover times, the load on a calm cluster, and the speed of the engines
 	go test -run '^$$' -bench . ./scenarios ./harness/...

@@ -133,7 +133,7 @@ test-bugs-third: BUGS = $(word $(shell expr $(SEED) % 3 + 1),^[a-l] ^[m-s] ^[^a-
 KUBERNETES := $(abspath $(BUILD))/kubernetes
 KUBEBUILDER_ASSETS ?= $(KUBERNETES)
 
-test-kubernetes: ## docs/kubernetes.md and examples/kubernetes/mistakes. Without KUBEBUILDER_ASSETS, the first run builds an API server in ten minutes
+test-kubernetes: ## examples/kubernetes/README.md and examples/kubernetes/mistakes. Without KUBEBUILDER_ASSETS, the first run builds an API server in ten minutes
 	test -x $(KUBEBUILDER_ASSETS)/kube-apiserver || go -C examples/kubernetes build -o $(KUBERNETES)/kube-apiserver ./apiserver
 	go -C examples/kubernetes test ./fence
 	go -C examples/kubernetes build -o $(KUBERNETES)/ ./controller ./mistakes
@@ -142,7 +142,7 @@ test-kubernetes: ## docs/kubernetes.md and examples/kubernetes/mistakes. Without
 
 PROMETHEUS := v0.316.0
 
-test-alert: ## the alert of docs/reference/game-days.md, in Prometheus' own engine. The first run builds it, which takes a few minutes
+test-alert: ## the alert of deploy/README.md, in Prometheus' own engine. The first run builds it, which takes a few minutes
 	test -x $(BUILD)/promtool || GOBIN=$(abspath $(BUILD)) go install github.com/prometheus/prometheus/cmd/promtool@$(PROMETHEUS)
 	go test ./harness/internal/repotest -run TestTheAlert -count 1 -promtool $(abspath $(BUILD))/promtool
 

@@ -1,4 +1,4 @@
-# A nightly game day: Chaos Mesh slows down each member's disk in turn, while attend monitors a service. See docs/reference/game-days.md.
+# A nightly game day: Chaos Mesh slows down each member's disk in turn, while attend monitors a service. See deploy/README.md.
 # Fill in your own names, the image and --write. Both schedules are in UTC, unless you have given Chaos Mesh another time zone.
 apiVersion: chaos-mesh.org/v1alpha1
 kind: Schedule

@@ -1,4 +1,4 @@
-# A soak in four shards on a Kubernetes cluster, each night. Set image and CLIENT: see docs/ci.md.
+# A soak in four shards on a Kubernetes cluster, each night. Set image and CLIENT: see deploy/README.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -55,7 +55,7 @@ spec:
               args:
                 - |
                   if ! mkdir -p "$RESULTS/$JOB"; then
-                    echo "user $(id -u) cannot write to the volume, which belongs to $(stat -c 'user %u and group %g, with mode %a' "$RESULTS"): see docs/ci.md"
+                    echo "user $(id -u) cannot write to the volume, which belongs to $(stat -c 'user %u and group %g, with mode %a' "$RESULTS"): see deploy/README.md"
                     exit 1
                   fi
                   find "$RESULTS" -maxdepth 1 -name 'stormwatch-soak-*' -mtime +14 -exec rm -rf {} + || true

@@ -21,7 +21,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// own is the example from docs/locks.md. It takes the lock with a concurrency.Mutex, and reports ownership until its session or ctx ends.
+// own is the example from the comment of NewOwner. It takes the lock with a concurrency.Mutex, and reports ownership until
+// its session or ctx ends.
 func own(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 	session, err := concurrency.NewSession(client)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// docs/explore.md shows this test. Without the cancellation, the watcher never returns once the write is refused.
+// Without the cancellation, the watcher never returns once the write is refused.
 func TestCancelledWaiterReturns(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()

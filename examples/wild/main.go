@@ -1,5 +1,5 @@
 // Command wild runs popular libraries through Stormwatch's catalogue, unmodified and with their default or documented settings. The
-// findings are in docs/track-record. It is a separate module, so that other users need not download these libraries.
+// findings are in README.md. It is a separate module, so that other users need not download these libraries.
 package main
 
 import (

@@ -24,8 +24,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// trackRecord lists the Markdown pages whose tables say which checks each third-party library fails.
-var trackRecord = []string{"../../docs/track-record/go-libraries.md", "README.md"}
+// trackRecord is the Markdown page whose tables say which checks each third-party library fails.
+const trackRecord = "README.md"
 
 // finding is a row of the track record: a command, and what fails in each of its scenarios.
 type finding struct {
@@ -40,12 +40,8 @@ var inBackticks = regexp.MustCompile("`([^`]+)`")
 // findings reads the rows of the track record that have a command of this module.
 func findings(t *testing.T) []finding {
 	t.Helper()
-	var text []byte
-	for _, name := range trackRecord {
-		page, err := os.ReadFile(name)
-		require.NoError(t, err)
-		text = append(text, page...)
-	}
+	text, err := os.ReadFile(trackRecord)
+	require.NoError(t, err)
 	var list []finding
 	for line := range strings.Lines(string(text)) {
 		_, after, ok := strings.Cut(line, "`wild run ")

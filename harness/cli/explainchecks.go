@@ -34,9 +34,9 @@ func faultTopic(d fault.Description) topic {
 		"See docs/reference/schedules.md."
 	switch {
 	case faultkind.Of(d.Name).Is(faultkind.Job):
-		use = "It works only in a trial of a job. See docs/jobs.md."
+		use = "It works only in a trial of a job. See docs/any-program.md#jobs."
 	case faultkind.Of(d.Name).Is(faultkind.Trial):
-		use = "It works only in a trial, such as those of the scenario `request-faults`. See docs/reference/request-faults.md."
+		use = "It works only in a trial, such as those of the scenario `request-faults`. See docs/reference/schedules.md."
 	case d.Once:
 		use = "Use it in a schedule for `try`. It needs no healing. See docs/reference/schedules.md."
 	}

@@ -32,7 +32,7 @@ const (
 )
 
 // replayMemory estimates how many bytes a run needs in a replay build, which collects no garbage below its memory limit. The figures are
-// rounded up from the measurements in docs/track-record/measurements.md.
+// rounded up from the measurements in docs/reference/engines.md.
 func (s runSize) replayMemory() int64 {
 	const perRun, perMemberMinute = 150 << 20, 8 << 20
 	garbage := float64(s.members) * s.length.Minutes() * perMemberMinute

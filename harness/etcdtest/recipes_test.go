@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager"
 )
 
-// This file shows how to test common requirements with Chaos. docs/chaos.md quotes the first test, and links to the others.
+// This file shows how to test common requirements with Chaos. docs/go-tests.md links to it.
 
 // A cache cannot be fresh during an outage, but it can know that it is not. With three members, the faults include a hung leader.
 func TestRecipeForIdleTimeout(t *testing.T) {

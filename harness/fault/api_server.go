@@ -22,6 +22,8 @@ var (
 func HangAPIServer(manager int) Fault { return Fault{hangAPIServer, arguments{manager: manager}} }
 
 // KillAPIServer kills a controller's API server. Healing restarts it.
+//
+// When the fault is healed, a new process starts. An earlier [HangAPIServer] does not affect that process.
 func KillAPIServer(manager int) Fault { return Fault{killAPIServer, arguments{manager: manager}} }
 
 var halfOpenAPIServer = define("HalfOpenAPIServer",

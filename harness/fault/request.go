@@ -51,7 +51,7 @@ var (
 )
 
 // RefuseRequest refuses a manager's next write, grant, renewal or revocation of a kind, such as "Put:/shop/*", or "create:pods" for a
-// Kubernetes controller. Managers count from 1. See docs/reference/request-faults.md for the kinds; an invalid kind fails the injection.
+// Kubernetes controller. Managers count from 1. See docs/reference/schedules.md for the kinds; an invalid kind fails the injection.
 func RefuseRequest(c *harness.Cluster, manager int, kind string) Fault {
 	return refuseRequest.atRequest(c, manager, kind)
 }

@@ -57,4 +57,8 @@ func restorePlan(w *harness.World, name string, c *cluster.Cluster, load func(co
 // Restore stops all members of a cluster, replaces their data with the last [Backup] and starts them, including any that were down, as an
 // operator does after a disaster. Commits since the backup are lost, and the revision goes backwards. The cluster keeps its initial token,
 // so the cluster and its founding members get their old ids back. Each kill is recorded as a separate fault.
+//
+// Restore and [RestoreBumped] start the killed members, which ends [Kill] and [LoseQuorum]. A restore also brings back the alarms and the
+// authentication setting of its backup. It can therefore undo [Alarm] or [DisableAuth], although the transcript shows these faults until
+// they are healed.
 func Restore(c *harness.Cluster) Fault { return restore.onCluster(c) }

@@ -25,4 +25,6 @@ var wipeAndRejoin = define("WipeAndRejoin",
 
 // WipeAndRejoin replaces a member that has lost its disk: the member is removed from its cluster and stopped, its data is deleted, and it
 // is added again under its name and addresses. It gets a new id, and receives its data from the others. The fault ends when it serves.
+//
+// It starts the member even if the member was killed, which ends a [Kill] of that member.
 func WipeAndRejoin(m harness.Referrer) Fault { return wipeAndRejoin.onMember(m) }

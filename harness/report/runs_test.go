@@ -146,10 +146,14 @@ func TestReadReturnsRunsBeforeCorruptEntry(t *testing.T) {
 	}
 }
 
-// Anyone who reads recorded runs in another language has only file-formats.md to go by, so that page must list every JSON field.
+// Anyone who reads recorded runs in another language has only file-formats.md and FORMATS.md to go by, so those pages must list every
+// JSON field.
 func TestEveryFieldIsDocumented(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/file-formats.md")
 	require.NoError(t, err)
+	rest, err := os.ReadFile("FORMATS.md")
+	require.NoError(t, err)
+	text = append(text, rest...)
 	var named func(reflect.Type)
 	named = func(of reflect.Type) {
 		for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice {

@@ -296,7 +296,7 @@ func TestFailedBuildPointsToTheEdits(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, 1, status)
 			require.Regexp(t, `(?s)Size undefined.*FAIL`, out.String())
-			hasNote := strings.HasSuffix(out.String(), "docs/reference/stormwatch-test.md#edits-for-etcd-37\n")
+			hasNote := strings.HasSuffix(out.String(), "docs/reference/init.md#edits-for-etcd-37\n")
 			require.Equal(t, c.wantsNote, hasNote, out.String())
 		})
 	}

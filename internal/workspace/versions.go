@@ -19,7 +19,7 @@ const (
 	// changedClient is the first version of etcd's client with breaking changes. The document editsPage lists the edits that older code may
 	// need.
 	changedClient = "v3.7.0-0"
-	editsPage     = "docs/reference/stormwatch-test.md#edits-for-etcd-37"
+	editsPage     = "docs/reference/init.md#edits-for-etcd-37"
 )
 
 // clientModules are the modules whose version changes how code behaves under faults.

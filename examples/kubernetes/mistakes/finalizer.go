@@ -53,7 +53,7 @@ func setFinalizers(parent *corev1.ConfigMap, names ...string) {
 	_, _ = client.CoreV1().ConfigMaps(namespace).Update(ctx, parent, metav1.UpdateOptions{})
 }
 
-// createAndDeleteParents works like the script of docs/kubernetes.md: it deletes every third parent again.
+// createAndDeleteParents works like the script of examples/kubernetes/README.md: it deletes every third parent again.
 func createAndDeleteParents() {
 	parents := work.CoreV1().ConfigMaps(namespace)
 	for n := 1; ; n++ {

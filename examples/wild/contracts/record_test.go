@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const trackRecord = "../../../docs/track-record/go-libraries.md"
+const trackRecord = "../README.md"
 
 // matchesRecord runs the test in a child process, and compares its broken promises with the track record. If the flag -run names the test,
 // as it does in the child, matchesRecord only returns false.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const trackRecord = "../../../docs/track-record/go-libraries.md"
+const trackRecord = "../README.md"
 
 // failsInChild runs the test in a child process, and requires it to fail with output that matches each pattern. If the flag -run names the
 // test, as it does in the child, failsInChild only returns false.

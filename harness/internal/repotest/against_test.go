@@ -13,13 +13,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// gateway is a temporary git repository with the example service of docs/caches.md. Its first commit has the service, but not the adapter,
+// gateway is a temporary git repository with the example service of [managerGuide]. Its first commit has the service, but not the adapter,
 // which connects the service to Stormwatch and is in the folder "own".
 type gateway struct {
 	*testing.T
 	top   string
 	dir   string            // where scripts run
-	files map[string]string // the files that the documents show, by name
+	files map[string]string // the files that the documents show, and the scripts in deploy, by name
 	env   []string
 }
 
@@ -30,13 +30,16 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	testutil.NeedTool(t, "git")
 	g := &gateway{T: t, top: t.TempDir(), files: map[string]string{}}
 	g.dir = filepath.Join(g.top, "gateway", "own")
-	for _, page := range []string{managerGuide, "docs/gate.md", "docs/soak.md", "docs/ci.md"} {
+	for _, page := range []string{managerGuide, "docs/gate.md"} {
 		for _, b := range blocks(t, page) {
 			g.files[b.file()] = b.text
 		}
 		if page == managerGuide {
 			g.files[exampleFile] = g.files[guideProgram]
 		}
+	}
+	for _, script := range []string{"against.sh", "old-build.sh", "replay-build.sh"} {
+		g.files[script] = readRepoFile(t, "deploy/"+script)
 	}
 	writeFiles(t, g.top, map[string]string{
 		"gateway/go.mod":         "module example.com/gateway\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v3.5.21\n",
@@ -72,7 +75,7 @@ func (g *gateway) run(want int, script string) string {
 }
 
 // trafficAdapter is the source of an adapter that runs the example service's cache, but never reads the cache. It therefore has a different
-// workload from the adapter in docs/caches.md.
+// workload from the adapter in [managerGuide].
 const trafficAdapter = `package main
 
 import (

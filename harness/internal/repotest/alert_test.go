@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/reference/game-days.md is tried")
+var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of deploy/README.md is tried")
 
 // alertRuleTest is a promtool test in which two "stormwatch attend" processes monitor clusters with the same name. Both views are 30 s old.
 // The alert must fire only for the first view, because in the second cluster no client could have read much newer data.
@@ -42,7 +42,7 @@ func TestTheAlertFiresForStaleView(t *testing.T) {
 	if *promtool == "" {
 		testutil.Unavailable(t, "needs promtool, which takes minutes to build: make test-alert")
 	}
-	all := blocks(t, "docs/reference/game-days.md")
+	all := blocks(t, "deploy/README.md")
 	i := slices.IndexFunc(all, func(b block) bool { return strings.HasPrefix(b.text, "- alert:") })
 	require.GreaterOrEqual(t, i, 0)
 	rule := "  " + strings.ReplaceAll(all[i].text, "\n", "\n  ")

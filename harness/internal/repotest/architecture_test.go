@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	architecturePage = "docs/reference/architecture.md"
+	architecturePage = "ARCHITECTURE.md"
 	module           = "github.com/stormwatch/stormwatch/"
 )
 

@@ -215,7 +215,7 @@ func (b *background) stop(t *testing.T) {
 	case <-time.After(time.Minute):
 		require.FailNow(t, "late", "%v did not end in a minute: %s", p.command.Args, p.output)
 	}
-	if p.awaitsClient {
+	if p.awaitsClient || slices.Contains(p.command.Args, "--manager") {
 		require.NotEqual(t, 2, p.command.ProcessState.ExitCode(), p.output)
 		require.Contains(t, p.output.String(), "\nfreshness ")
 	} else {

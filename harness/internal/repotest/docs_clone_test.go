@@ -18,7 +18,8 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|` +
 		`go get \S*stormwatch|git clone (-\S+ )*https?:`)
 	for _, pattern := range []string{
-		"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/README.md", "scenarios/corpus/*.md", "manager/*/doc.go",
+		"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/README.md", "scenarios/*.md", "scenarios/corpus/*.md",
+		"deploy/*.md", "harness/report/*.md", "manager/*/doc.go",
 	} {
 		files, err := filepath.Glob(filepath.Join(root, pattern))
 		require.NoError(t, err)

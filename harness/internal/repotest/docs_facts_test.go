@@ -43,7 +43,7 @@ func readUnwrapped(t *testing.T, page string) string {
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
 	const foreign = "setvbuf sudo integration CLOCK_BOOTTIME RenewDeadline generateName Cond create_revision kubernetes-server " +
-		"LookupSRV SIGURG NOT_SERVING"
+		"LookupSRV SIGURG NOT_SERVING AutoSyncInterval Dockerfile cert-manager LeaderElector reconcilePods CacheDelegator GuaranteedUpdate"
 	source := strings.Join([]string{
 		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/soak.yaml"),
 		readRepoFile(t, "Makefile"),
@@ -72,32 +72,32 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 
 func TestDocumentedMetricsAreComplete(t *testing.T) {
 	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, readRepoFile(t, "harness/cli/internal/attend/metrics.go")),
-		captures(t, "\\| `stormwatch_(\\w+)`", readRepoFile(t, "docs/reference/game-days.md")))
+		captures(t, "\\| `stormwatch_(\\w+)`", readRepoFile(t, "deploy/README.md")))
 }
 
 // Producing the documented output of "stormwatch attend" would take five minutes of real time. So the test builds only the first sentence
 // of that output, from a handwritten verdict, and compares it with the document.
 func TestDocumentedOutputOfAttendMatches(t *testing.T) {
-	all := blocks(t, "docs/reference/game-days.md")
+	all := blocks(t, "deploy/README.md")
 	sample := all[slices.IndexFunc(all, func(b block) bool { return strings.Contains(b.text, " was silent ") })]
 	tried := record.Verdict{Check: "load", Outcome: record.Passed, Evidence: "etcd-2 was silent for 4m58s"}
 	sample.requirePrinted(t, lanes.Sentence(report.Run{Engine: "external", Outcome: record.Passed, Verdicts: []record.Verdict{tried}}))
 }
 
-// isAboutRemoval reports whether name is a folder or a Go name of an older release, and page is one of the two that describe removals.
+// isAboutRemoval reports whether name is a folder or a Go name of an older release, and page is the changelog.
 func isAboutRemoval(page, name string) bool {
 	removed := []string{
 		"manager/failover", "manager/guard", "manager/tiproxy", "manager/tiproxy/config", "examples/proxy", "Hedged", "scenarios.Hedged",
 		"harness/oracle", "harness/soak", "harness/point", "harness/schedule/draw", "fakes/owners", "fakes/shapes", "fakes/documents",
 	}
-	return (page == "CHANGELOG.md" || page == "docs/upgrading.md") && slices.Contains(removed, name)
+	return page == "CHANGELOG.md" && slices.Contains(removed, name)
 }
 
 func TestDocumentedPathsAndTestsExist(t *testing.T) {
 	source := goSource(t)
 	path := regexp.MustCompile(`^(\.ci|\.github|cmd/stormwatch|deploy|docs|examples|fakes|harness|internal|manager|scenarios)/[\w./-]+$`)
 	test := regexp.MustCompile(`^Test[A-Z]\w+$`)
-	for _, page := range append([]string{"CHANGELOG.md", "docs/track-record/README.md", "docs/track-record/incidents.md"}, documents...) {
+	for _, page := range append([]string{"CHANGELOG.md", "scenarios/README.md"}, documents...) {
 		for line := range strings.Lines(readRepoFile(t, page)) {
 			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 				if isAboutRemoval(page, m[1]) {
@@ -122,8 +122,7 @@ func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 	for _, f := range fault.All() {
 		want = append(want, f.Name)
 	}
-	tables := readRepoFile(t, page) + readRepoFile(t, "docs/reference/request-faults.md")
-	firstColumn := strings.Join(captures(t, `(?m)^\|([^|]+)\|`, tables), "")
+	firstColumn := strings.Join(captures(t, `(?m)^\|([^|]+)\|`, readRepoFile(t, page)), "")
 	require.ElementsMatch(t, want, captures(t, "`(\\w+)\\(", firstColumn))
 	for _, b := range blocks(t, page) {
 		if b.language == "text" {
@@ -134,7 +133,7 @@ func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 }
 
 func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
-	samples := slices.DeleteFunc(append(blocks(t, "docs/reference/game-days.md"), blocks(t, "docs/reference/file-formats.md")...),
+	samples := slices.DeleteFunc(slices.Concat(blocks(t, "deploy/README.md"), blocks(t, formatsPage), blocks(t, otherFormatsPage)),
 		func(b block) bool { return b.language != "json" })
 	// formats has the Go type of each JSON sample, in the order of the samples in the documents. For an unexported type, it has the file
 	// that declares the type instead.
@@ -154,6 +153,6 @@ func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
 		decoder.DisallowUnknownFields()
 		require.NoError(t, decoder.Decode(formats[i]), b)
 	}
-	_, err := report.Read(strings.NewReader(samples[1].text))
+	_, err := report.Read(strings.NewReader(samples[2].text))
 	require.NoError(t, err)
 }

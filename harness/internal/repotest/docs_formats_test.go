@@ -17,9 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-const formatsPage = "docs/reference/file-formats.md"
+// The manual describes the fields that a script usually needs, and the other page describes the rest.
+const (
+	formatsPage      = "docs/reference/file-formats.md"
+	otherFormatsPage = "harness/report/FORMATS.md"
+)
 
-// formatField is one JSON field, as a table in docs/reference/file-formats.md describes it.
+// formatField is one JSON field, as a table in [formatsPage] or [otherFormatsPage] describes it.
 type formatField struct {
 	table, name string   // table is the anchor of the heading above the table
 	kind        string   // string, number, boolean, list, map or object
@@ -38,10 +42,10 @@ type formatFields []*formatField
 
 func readFormatFields(t *testing.T) (fields formatFields) {
 	t.Helper()
-	link, punctuation := regexp.MustCompile(`\(#([\w-]+)\)`), regexp.MustCompile(`[^\w -]`)
+	link, punctuation := regexp.MustCompile(`#([\w-]+)\)`), regexp.MustCompile(`[^\w -]`)
 	var table string
 	var hasTypes bool
-	for line := range strings.Lines(readRepoFile(t, formatsPage)) {
+	for line := range strings.Lines(readRepoFile(t, formatsPage) + readRepoFile(t, otherFormatsPage)) {
 		if strings.HasPrefix(line, "#") {
 			table = strings.ReplaceAll(strings.ToLower(strings.TrimSpace(punctuation.ReplaceAllString(line, ""))), " ", "-")
 		}

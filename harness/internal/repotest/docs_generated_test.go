@@ -29,7 +29,7 @@ const scenariosIntroduction = `# Scenarios
 Each scenario puts your client through one kind of failure, usually taken from a real incident. ` + "`stormwatch run NAME`" + ` runs it.
 ` + "`stormwatch list`" + ` describes each in a sentence, and ` + "`stormwatch explain NAME`" + ` gives the incident, the faults, the
 limits and their reasons, and how the built-in clients do. The [source](../../scenarios) of a scenario is about ten lines.
-[Incidents](../track-record/incidents.md) lists the production failures that they reproduce.
+[Incidents](../../scenarios/README.md) lists the production failures that they reproduce.
 
 The *watched* member is the etcd member that serves the client's watch. The *owner* is the client that holds a lock or leadership.
 
@@ -55,7 +55,7 @@ func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 		"member-added-under-watch":   "Membership changes",
 		"certificate-rotated":        "Certificates and authentication",
 		"large-prefixes":             "Many keys",
-		"request-faults":             "[Single requests](request-faults.md)",
+		"request-faults":             "[Single requests](schedules.md#faults-at-single-requests)",
 	}
 	all := scenarios.All()
 	require.Contains(t, headings, all[0].Name, "the first scenario needs a heading")
@@ -108,12 +108,13 @@ When a run fails and Stormwatch recognizes the mistake in your client, it names 
 The names in the table link to the same texts.
 
 Your client may stay on a member that hangs or is cut off, although another member is healthy. In that case, the run also suggests
-[HAProxy](../failover.md#haproxy), which needs no change to your code. HAProxy does not help if a watch goes silent on a healthy member.
+[HAProxy](../stale-leader.md#haproxy), which needs no change to your code. HAProxy does not help if a watch goes silent on a healthy member.
 
 The fixes give settings for clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../../examples/settings) run the settings for clientv3, etcdctl,
 Python, Node and the JSON API. The settings for the other libraries come from reading their source, and have not been run.
-Two fixes are also available as [complete programs](../failover.md#fixed-clients).
+Two fixes are also available as complete programs: [a checked watch](../stale-leader.md#checked-watch) and
+[a lock with a deadline](../../examples/programs/README.md#lock-with-a-deadline).
 
 | problem | mistake |
 | --- | --- |

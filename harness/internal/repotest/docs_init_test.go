@@ -19,21 +19,43 @@ const quickstart = "docs/quickstart.md"
 // initFolderCommand starts the documented commands that run the reader's own program in the folder that "stormwatch init" has created.
 const initFolderCommand = "go run . "
 
-// writeEmptyService creates a module without code beside the clone, and returns its folder.
-func (s *shell) writeEmptyService(t *testing.T) string {
-	t.Helper()
-	dir := filepath.Join(s.clone, "..", "shop")
-	writeFiles(t, dir, map[string]string{"go.mod": "module example.com/shop\n\ngo 1.26\n"})
-	return dir
-}
+// readmeTest is the whole file around the test on the README's first screen.
+const readmeTest = `package main
 
-// writeReadersService creates, beside the clone, the service that the commands in the README expect the reader to have. It is the example
-// service of the quickstart, before any fix.
-func (s *shell) writeReadersService(t *testing.T) {
-	t.Helper()
+import (
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/scenarios"
+
+	"example.com/shop/config"
+)
+
+func TestWatch(t *testing.T) {
+	keys := harness.Keys(map[string]string{"/config/limit": "17"})
+	mine := harness.NewClient("mine", config.Run, keys) // config.Run(ctx, client) is your code
+	scenarios.Test(t, mine, scenarios.Options{Scenarios: []string{"leader-killed", "hung-leader-disk"}})
+}
+`
+
+// The README's test runs against the example service of the quickstart, before any fix.
+func TestFirstTestOfReadmeFailsAsShown(t *testing.T) {
+	testutil.Long(t)
+	readme := blocks(t, "README.md")
+	test, failure := readme[0], readme[1]
+	require.Contains(t, readmeTest, test.text)
+
 	guide := blocks(t, quickstart)
 	watch := guide[slices.IndexFunc(guide, func(b block) bool { return b.language == "go" })]
-	writeFiles(t, s.writeEmptyService(t), map[string]string{watch.file(): watch.text})
+	service := t.TempDir()
+	writeFiles(t, service, map[string]string{"go.mod": "module example.com/shop\n\ngo 1.27\n", watch.file(): watch.text})
+	require.NoError(t, workspace.Init(t.Context(), service, root, "", io.Discard))
+	s := &shell{dir: filepath.Join(service, "stormwatch")}
+	writeFiles(t, s.dir, map[string]string{"watch_test.go": readmeTest})
+
+	code := s.runInInitFolder(t, nil, []string{"test", "-run", "TestWatch"})
+	require.Equal(t, 1, code, s.output)
+	failure.requirePrinted(t, s.output)
 }
 
 func (s *shell) isInInitFolder() bool {

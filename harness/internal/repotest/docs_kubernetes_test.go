@@ -14,7 +14,7 @@ import (
 )
 
 // kubernetesGuide is a page whose commands need a Kubernetes API server, so only TestAControllerFailsUntilFixed runs them.
-const kubernetesGuide = "docs/kubernetes.md"
+const kubernetesGuide = "examples/kubernetes/README.md"
 
 var controller = flag.String("controller", "", "the binary of examples/kubernetes/controller; $KUBEBUILDER_ASSETS must have kube-apiserver")
 

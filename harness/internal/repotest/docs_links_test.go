@@ -20,8 +20,8 @@ var (
 )
 
 func TestDocumentLinksResolve(t *testing.T) {
-	for _, name := range pages("*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md", "scenarios/*/*.md",
-		"manager/*.md", "manager/*/*.md") {
+	for _, name := range pages("*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md", "scenarios/*.md", "scenarios/*/*.md",
+		"deploy/*.md", "harness/report/*.md", "manager/*.md", "manager/*/*.md") {
 		for _, m := range link.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
 			if strings.Contains(path, "://") {
@@ -45,7 +45,7 @@ func TestDocumentLinksResolve(t *testing.T) {
 // Go code, the texts of "stormwatch explain", workflows and manifests mention documentation pages by their paths. Every page and heading
 // that they mention must exist.
 func TestMentionedPagesExist(t *testing.T) {
-	mention := regexp.MustCompile(`\bdocs/[a-z/-]+(README)?\.(md|svg)(#[a-z0-9-]+)?`)
+	mention := regexp.MustCompile(`\b(docs/[a-z/-]+(README)?\.(md|svg)|(deploy|examples/[a-z]+)/README\.md)(#[a-z0-9-]+)?`)
 	mentions := 0
 	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

@@ -24,8 +24,7 @@ var shortenRules = []rule{
 	{"", regexp.MustCompile(`^go test (\S+/\.\.\.)$`), "go list $1", "make test and test-long run the tests of these packages"},
 	{"", regexp.MustCompile(`^go test (\./scenarios) -run .*`), "go list $1", "make test runs this test"},
 	{"", regexp.MustCompile(`^go install `), "go list ", "the test binary acts as the command"},
-	{goTestGuide, regexp.MustCompile(`^go test `), "go test -short ", "only the scripted runs"},
-	{"README.md", regexp.MustCompile(`^go test$`), "go test -run /^hung-leader-disk$", "one scenario shows that run is unwritten"},
+	{contractGuide, regexp.MustCompile(`^go test `), "go test -short ", "only the scripted runs"},
 }
 
 // slowBuilds matches the documented commands that compile another module or the Go runtime, or that need another version of etcd. They run
@@ -52,9 +51,8 @@ var testedElsewhere = []struct {
 
 // needsUserProgram lists the pages whose commands need a program of the reader, and why. These commands are only parsed.
 var needsUserProgram = map[string]string{
-	"docs/reference/stormwatch-test.md": "example.com/shop is the reader's module; the tests of internal/workspace use both layouts",
-	"docs/reference/init.md":            "it sets up the reader's module; the tests of internal/workspace run init in a small one",
-	kubernetesGuide:                     "./bin/manager is the reader's controller, and needs an API server; make test-kubernetes runs one",
+	"docs/reference/init.md": "it sets up the reader's module; the tests of internal/workspace run init in a small one",
+	kubernetesGuide:          "./bin/manager is the reader's controller, and needs an API server; make test-kubernetes runs one",
 }
 
 // appliedRules holds the index of each rule in shortenRules that has been applied. It is a sync.Map because documents are tested in

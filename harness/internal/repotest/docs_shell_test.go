@@ -52,15 +52,12 @@ type shell struct {
 func (s *shell) runPage(t *testing.T) {
 	defer s.bg.close()
 	s.dir = s.clone
-	// The page docs/caches.md writes the example program itself. The other pages assume that the program exists.
+	// The page docs/components.md writes the example program itself. The other pages assume that the program exists.
 	if s.document != managerGuide {
 		writeFiles(t, s.dir, movedExample(t))
 	}
-	if slices.Contains(inEmptyService, s.document) {
-		s.dir = s.writeEmptyService(t)
-	}
-	if s.document == "README.md" {
-		s.writeReadersService(t)
+	if guide, ok := continuedGuides[s.document]; ok {
+		s.setUpAs(t, guide)
 	}
 	for _, b := range blocks(t, s.document) {
 		// A file below failures/ is not an input: the preceding "stormwatch shrink" has saved it, so compare it with the page.
@@ -93,6 +90,25 @@ func (s *shell) runPage(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, readRepoFile(t, filepath.Join(serviceDir, name)), string(now), "following the page changed the service's versions")
 		require.NotContains(t, string(now), "stormwatch")
+	}
+}
+
+// compilingCommand matches the commands of a guide that compile code. A page that continues the guide needs none of their results.
+var compilingCommand = regexp.MustCompile(`^go (install|run|test)\b`)
+
+// setUpAs leaves the shell in the folder in which a reader finishes a guide, with all the files that the reader has written.
+func (s *shell) setUpAs(t *testing.T, guide string) {
+	t.Helper()
+	for _, b := range blocks(t, guide) {
+		s.write(t, b)
+		if b.language != "sh" {
+			continue
+		}
+		for _, c := range b.commands() {
+			if !compilingCommand.MatchString(c.text) {
+				s.run(t, b, c)
+			}
+		}
 	}
 }
 
@@ -226,11 +242,6 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
-	// The registration example is compiled within this module, so that go does not compile this repository again for the clone's path.
-	case strings.HasPrefix(short, registrationCommand) && !testutil.IsNightly():
-		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./registration"), "%s: %s\n%s", b, c.text, s.output)
-		args := shellWords(strings.TrimPrefix(short, registrationCommand))
-		code = s.execute(t, root, "go", append([]string{"run", filepath.Join(s.dir, registrationFile)}, args...)...)
 	default:
 		code = s.runOther(t, environment, program+short)
 	}

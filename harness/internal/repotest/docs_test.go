@@ -17,7 +17,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/cli"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/report/explain"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -41,20 +43,18 @@ func pages(patterns ...string) (names []string) {
 
 const seamsPage = "harness/virtual/SEAMS.md"
 
-// documents lists the pages whose commands and code are tested. It leaves out the track record, which has a separate test, [fixesPage],
-// whose names belong to other libraries, and [commandsPage], which shows only the syntax of commands.
+// documents lists the pages whose commands and code are tested. It leaves out [fixesPage], whose names belong to other libraries.
 var documents = slices.DeleteFunc(
-	pages("README.md", "CONTRIBUTING.md", seamsPage, "docs/*.md", "docs/reference/*.md", "docs/track-record/measurements.md",
-		"manager/README.md"),
-	func(name string) bool { return name == fixesPage || name == commandsPage },
+	pages("README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", seamsPage, "docs/*.md", "docs/reference/*.md", "deploy/README.md",
+		"harness/report/FORMATS.md", kubernetesGuide, "manager/README.md"),
+	func(name string) bool { return name == fixesPage },
 )
 
 // executedPages lists the pages whose commands are run even outside the nightly tier (-all). The commands of other pages are then only
 // parsed.
 var executedPages = []string{
-	"docs/locks.md",
-	"README.md", managerGuide, "docs/reference/lab.md", "docs/any-program.md", "docs/ci.md", failpointsPage, goTestGuide, scenarioGuide,
-	quickstart, "docs/how-it-works.md", "docs/explore.md", "docs/chaos.md",
+	"README.md", quickstart, "docs/how-it-works.md", managerGuide, "docs/ci.md", idleTimeoutGuide, "docs/any-program.md", contractGuide,
+	goTestsGuide, scenarioGuide, "docs/lab.md", failpointsPage,
 }
 
 // Every documented command must exit and print as documented. In the nightly tier (-all), the commands run as typed, and the [longRunning]
@@ -76,7 +76,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		require.Zero(t, code, output)
 		cache, err := os.UserCacheDir()
 		require.NoError(t, err)
-		// docs/reference/etcd-versions.md expects the reader to have an etcd on the PATH. The page builds etcd 3.5.21 before that, so a
+		// docs/reference/engines.md expects the reader to have an etcd on the PATH. The page builds etcd 3.5.21 before that, so a
 		// link to that build serves as the reader's etcd.
 		bin := filepath.Dir(installed)
 		require.NoError(t, os.Symlink(filepath.Join(cache, "stormwatch", "etcd", "3.5.21"), filepath.Join(bin, "etcd")))
@@ -141,21 +141,52 @@ func TestGuideManagerStaysShort(t *testing.T) {
 }
 
 const (
-	goTestGuide   = "docs/contract.md"
-	scenarioGuide = "docs/scenario.md"
+	idleTimeoutGuide = "docs/idle-timeout.md"
+	contractGuide    = "docs/contract.md"
+	goTestsGuide     = "docs/go-tests.md"
+	scenarioGuide    = "docs/scenario.md"
 )
 
-// inEmptyService lists the pages that begin in a module of the reader, and need none of its code.
-var inEmptyService = []string{goTestGuide, "docs/explore.md", "docs/chaos.md", scenarioGuide}
+// No command lists the promises or the faults of Chaos, so a reader learns their names only from the guides.
+func TestGuidesNameAllPromisesAndChaosFaults(t *testing.T) {
+	namesInTables := func(page string) []string {
+		rows := captures(t, `(?m)^(\|.*)`, readRepoFile(t, page))
+		return captures(t, inlineCode.String(), strings.Join(rows, "\n"))
+	}
+	require.Subset(t, namesInTables(contractGuide), explain.PromiseNames())
+	faults := namesInTables(goTestsGuide)
+	for _, group := range explain.ChaosGroups {
+		for _, f := range group.Faults {
+			require.Contains(t, faults, f.Name)
+		}
+	}
+}
 
-// commandsPage is the page that lists every flag. A test of package cli generates the page.
-const commandsPage = "docs/reference/commands.md"
+// continuedGuides maps a page that has no setup of its own to the guide in whose folder it begins.
+var continuedGuides = map[string]string{
+	idleTimeoutGuide: quickstart, goTestsGuide: quickstart, scenarioGuide: quickstart, contractGuide: managerGuide,
+}
+
+// flagsInHelp returns the flags that the help of any command lists.
+func flagsInHelp(t *testing.T) []string {
+	t.Helper()
+	output := func(args ...string) string {
+		var out strings.Builder
+		require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &out, &out), args)
+		return out.String()
+	}
+	var help strings.Builder
+	for _, command := range captures(t, `(?m)^([a-z]+)\t`, output("__complete", "")) {
+		help.WriteString(output(command, "--help"))
+	}
+	return captures(t, `(?m)^  (?:-\w, )?(--[a-z-]+)`, help.String())
+}
 
 // inlineCode matches code within the text of a document.
 var inlineCode = regexp.MustCompile("`([^`]+)`")
 
 func TestDocumentedFlagsAndFaultsExist(t *testing.T) {
-	flags := append(captures(t, "(?m)^\\| `(--[a-z-]+)", readRepoFile(t, commandsPage)), "--help", "--version")
+	flags := append(flagsInHelp(t), "--help", "--version")
 	ours := regexp.MustCompile(`^--[a-z]`)
 	call := regexp.MustCompile(`^[A-Z][A-Za-z]+\((alpha|beta)[^)]*\)$`)
 	actions := map[string]bool{"Apply": true, "Rest": true}
@@ -176,19 +207,13 @@ func TestDocumentedFlagsAndFaultsExist(t *testing.T) {
 // The page managerGuide shows an example program as the file guideProgram, in the folder that "stormwatch init" creates. The tests of other
 // pages get a copy of that program as exampleFile, and run it with exampleCommand.
 const (
-	managerGuide   = "docs/caches.md"
+	managerGuide   = "docs/components.md"
 	guideProgram   = "main.go"
 	exampleFile    = "mine/main.go"
 	exampleCommand = "go run ./mine "
 )
 
-// The second example program of docs/caches.md tests how a service registers itself in etcd. These are its file and its command.
-const (
-	registrationFile    = "registration/main.go"
-	registrationCommand = "go run ./registration "
-)
-
-// The example program of docs/caches.md imports a package of the reader's service. The source of that package is in serviceFile.
+// The example program of docs/components.md imports a package of the reader's service. The source of that package is in serviceFile.
 const (
 	serviceFile    = "gateway/internal/cache/cache.go"
 	servicePackage = "example.com/gateway/internal/cache"
@@ -197,7 +222,7 @@ const (
 	movedPackage = "github.com/stormwatch/stormwatch/guidecache"
 )
 
-// movedExample returns the example program of docs/caches.md and the package that it imports, rewritten as files of Stormwatch's own
+// movedExample returns the example program of managerGuide and the package that it imports, rewritten as files of Stormwatch's own
 // module. They compile faster there, because the module's packages are in the build cache.
 func movedExample(t *testing.T) map[string]string {
 	files := map[string]string{}
@@ -220,7 +245,7 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 	}
 }
 
-// exampleOverlay returns the -overlay flag that makes go compile the example program of docs/caches.md as part of Stormwatch's own module.
+// exampleOverlay returns the -overlay flag that makes go compile the example program of managerGuide as part of Stormwatch's own module.
 func exampleOverlay(t *testing.T, program string) string {
 	dir := t.TempDir()
 	writeFiles(t, dir, movedExample(t))

@@ -204,25 +204,24 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 		append(container.Command, script)...)
 	require.Equal(t, 1, code)
 	require.Regexp(t, `(?m)^user \d+ cannot write to the volume, which belongs to user \d+ and group \d+, with `+
-		`mode 640: see docs/ci.md$`, output)
+		`mode 640: see deploy/README.md$`, output)
 }
 
-// This tests the nightly scripts in docs/soak.md and docs/ci.md. The scripts run in real time, so outside the nightly tier (-all) their
-// commands are only parsed.
+// This tests deploy/night.sh with the files that docs/soak.md shows, and the workflow that runs the script. The script runs in real time,
+// so outside the nightly tier (-all) its command is only parsed.
 func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	require.NoError(t, os.WriteFile("client.py", []byte(readRepoFile(t, "examples/programs/client.py")), 0o600))
 
-	files := map[string]string{}
-	for _, b := range append(blocks(t, "docs/soak.md"), blocks(t, "docs/ci.md")...) {
+	files := map[string]string{"night.sh": readRepoFile(t, "deploy/night.sh")}
+	for _, b := range blocks(t, "docs/soak.md") {
 		if b.file() != "" {
 			files[b.file()] = b.text
-			require.NoError(t, os.MkdirAll(filepath.Dir(b.file()), 0o755))
-			require.NoError(t, os.WriteFile(b.file(), []byte(b.text), 0o600))
 		}
 	}
-	job := files[".github/workflows/stormwatch.yaml"]
+	writeFiles(t, dir, files)
+	job := readRepoFile(t, "deploy/program-workflow.yaml")
 	require.NoError(t, yaml.Unmarshal([]byte(job), new(workflow)))
 	action := "./" + captures(t, `git archive --prefix (\S+)/ `, readRepoFile(t, "docs/ci.md"))[0]
 	require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n.*sh night.sh`, job, "the page's copy of the action builds with Go")
@@ -253,20 +252,12 @@ type workflowStep struct {
 	With                map[string]string
 }
 
-// decodeCIFile decodes a YAML file that docs/ci.md shows.
-func decodeCIFile(t *testing.T, name string, into any) {
-	t.Helper()
-	all := blocks(t, "docs/ci.md")
-	i := slices.IndexFunc(all, func(b block) bool { return b.file() == name })
-	require.NotEqual(t, -1, i, "docs/ci.md has no %s", name)
-	require.NoError(t, yaml.Unmarshal([]byte(all[i].text), into))
-}
-
-// patchedTestStep returns the step that runs the Go tests with stormwatch test.
+// patchedTestStep returns the step that runs the Go tests with stormwatch test. [adapterWorkflow] has that step in a comment.
 func patchedTestStep(t *testing.T) workflowStep {
 	t.Helper()
+	comment := captures(t, `(?m)^( +# - name: .*\n(?: +#   .*\n)+)`, readRepoFile(t, adapterWorkflow))[0]
 	var steps []workflowStep
-	decodeCIFile(t, "test-step.yaml", &steps)
+	require.NoError(t, yaml.Unmarshal([]byte(strings.ReplaceAll(comment, "      # ", "")), &steps))
 	require.Len(t, steps, 1)
 	return steps[0]
 }
@@ -277,7 +268,7 @@ func TestDocumentedJobForGoTestsIsComplete(t *testing.T) {
 			Test struct{ Steps []workflowStep }
 		}
 	}
-	decodeCIFile(t, ".github/workflows/scenarios.yaml", &job)
+	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, adapterWorkflow)), &job))
 	steps, patched := job.Jobs.Test.Steps, patchedTestStep(t)
 
 	replaced := slices.IndexFunc(steps, func(s workflowStep) bool { return s.Name == patched.Name })

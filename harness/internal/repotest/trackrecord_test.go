@@ -18,12 +18,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// trackRecord lists the pages of the track record, whose table rows each give a command and its result. The rows for Go libraries are
-// tested in examples/wild instead.
-var trackRecord = []string{
-	"docs/track-record/README.md", "docs/track-record/incidents.md", "docs/track-record/other-programs.md",
-	"docs/track-record/kubernetes.md",
-}
+// trackRecord lists the pages with the full tables of the track record, whose rows each give a command and its result. The rows for Go
+// libraries are tested in examples/wild instead.
+var trackRecord = []string{"scenarios/README.md", programsDir + "README.md", kubernetesGuide}
 
 // fromConda maps a program's configuration file to the binary that the program needs. It lists only the binaries that
 // examples/programs/install cannot get without micromamba.
@@ -141,6 +138,17 @@ func TestTrackRecordCommandsReproduce(t *testing.T) {
 	}
 }
 
+// The summary of the track record has no test that runs its commands, so it may show only commands of the full tables.
+func TestTrackRecordSummaryQuotesTheTables(t *testing.T) {
+	tables := readRepoFile(t, "examples/wild/README.md")
+	for _, page := range trackRecord {
+		tables += readRepoFile(t, page)
+	}
+	for _, command := range captures(t, "(?m)^\\| \\[.* (`[^`]+`) \\|$", readRepoFile(t, "docs/track-record.md")) {
+		require.True(t, strings.Contains(tables, command), "no full table has the command %s", command)
+	}
+}
+
 // Each real program in examples/programs must fail exactly the checks that its row in the track record lists.
 func TestTrackRecordProgramsReproduce(t *testing.T) {
 	rows, _ := reproductions(t)
@@ -175,6 +183,17 @@ func TestTrackRecordProgramsReproduce(t *testing.T) {
 				return output, code
 			})
 		})
+	}
+}
+
+// The README of examples/programs also shows locks with a deadline, whose commands are marked "# passes".
+func TestLocksWithADeadlinePass(t *testing.T) {
+	testutil.Nightly(t)
+	testutil.NeedTool(t, "python3")
+	testutil.NeedTool(t, "node")
+	for _, command := range captures(t, `(?m)^stormwatch (.*\S) +# passes$`, readRepoFile(t, programsDir+"README.md")) {
+		output, code := runStormwatch(t, root, nil, shellWords(command)...)
+		require.Zero(t, code, output)
 	}
 }
 

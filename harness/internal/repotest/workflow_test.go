@@ -16,8 +16,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// adapterJob runs the GitHub workflow that docs/ci.md shows for a Go adapter. It does so in a temporary repository with the example service
-// of docs/caches.md.
+// adapterWorkflow is the GitHub workflow that docs/ci.md tells the reader to copy for a Go adapter.
+const adapterWorkflow = "deploy/adapter-workflow.yaml"
+
+// adapterJob runs [adapterWorkflow] in a temporary repository with the example service of [managerGuide].
 type adapterJob struct {
 	*gateway
 	// settings are the values that the reader fills in at the top of the workflow.
@@ -81,7 +83,7 @@ func (j *adapterJob) steps(event string, payload map[string]string) string {
 			}
 		}
 	}
-	require.NoError(j, yaml.Unmarshal([]byte(j.files[".github/workflows/scenarios.yaml"]), &workflow))
+	require.NoError(j, yaml.Unmarshal([]byte(readRepoFile(j.T, adapterWorkflow)), &workflow))
 	require.Contains(j, workflow.On, event)
 	require.Equal(j, filepath.Base(j.dir), workflow.Defaults.Run["working-directory"])
 

@@ -109,7 +109,7 @@ func (c *collector) giveUp(last sample, err error) {
 		c.skipped = cmp.Or(cause, "it gave no reason")
 		return
 	case runner.IsStuck(cause):
-		cause += ". If a mutex is to blame, make it a replay build, as docs/soak.md#the-replay-build shows"
+		cause += ". If a mutex is to blame, make it a replay build, as docs/reference/engines.md#the-replay-build shows"
 	}
 	c.undecided = fmt.Sprintf("The old build %s was not judged: %s", c.build.Name, cause)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // These constants estimate how many bytes of memory the keys of --keys need. The figures are rounded up from the measurements in
-// docs/track-record/measurements.md.
+// docs/reference/programs.md.
 const (
 	perFileByte   = 15 // per byte of the file, while it is parsed
 	perKeptByte   = 4  // per byte of keys and values, kept in the parent process

@@ -82,7 +82,7 @@ func (s *session) routes() http.Handler {
 	}
 	mux.Handle("/failpoints/", http.StripPrefix("/failpoints", s.failpoints()))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, http.StatusNotFound, fmt.Errorf("there is nothing at %s; the API is described in docs/reference/lab.md", r.URL.Path))
+		writeError(w, http.StatusNotFound, fmt.Errorf("there is nothing at %s; the API is described in docs/lab.md", r.URL.Path))
 	})
 	return mux
 }

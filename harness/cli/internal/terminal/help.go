@@ -122,7 +122,7 @@ func (h *helpText) flags(cmd *cobra.Command, groups []FlagGroup) {
 	rows := make([][]Row, len(groups))
 	for i, g := range groups {
 		for _, f := range g.Flags(cmd) {
-			rows[i] = append(rows[i], FlagRow(f))
+			rows[i] = append(rows[i], flagRow(f))
 		}
 	}
 
@@ -132,9 +132,9 @@ func (h *helpText) flags(cmd *cobra.Command, groups []FlagGroup) {
 	}
 }
 
-// FlagRow returns the row of the help for a flag. It appends the flag's default value, unless that is zero or the description already
+// flagRow returns the row of the help for a flag. It appends the flag's default value, unless that is zero or the description already
 // states a default.
-func FlagRow(f *pflag.Flag) Row {
+func flagRow(f *pflag.Flag) Row {
 	placeholder, text := pflag.UnquoteUsage(f)
 	name := "--" + f.Name
 	if f.NoOptDefVal == "" {

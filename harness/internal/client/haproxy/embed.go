@@ -12,7 +12,8 @@ var (
 	explanation string
 )
 
-// shippedConfig returns haproxy.cfg, an HAProxy configuration that moves clients away from an unhealthy etcd member. See docs/failover.md.
+// shippedConfig returns haproxy.cfg, an HAProxy configuration that moves clients away from an unhealthy etcd member.
+// See docs/stale-leader.md#haproxy.
 func shippedConfig() string { return withUnixNewlines(shippedText) }
 
 // Explain returns a one-line summary of HAProxy as a remedy, and a Markdown text on what it fixes and what it costs.

@@ -17,6 +17,29 @@
 //
 // Package failpoint only makes the decision, and any waiting happens in [Board.Pass]. Only the terms return(...) and off are allowed. The
 // terms sleep and pause are refused, because package failpoint holds a lock during them that a later Disable needs.
+//
+// # Overlapping terms
+//
+// Several faults can use the same failpoint at once. Each fault then makes its own decision about every operation, with its own count and
+// probability. Stormwatch combines the decisions as follows:
+//
+//  1. A reset, or a failure of wal-save, takes effect at once, because it ends the connection or the member.
+//  2. Otherwise, the operation waits until the longest delay is over and every hang is healed. A delay counts from the moment when the
+//     operation arrived.
+//  3. After the wait, the operation is dropped, refused or failed if any fault has decided so. A fault counts if it was active when the
+//     operation arrived, or if it is active after the wait. If one fault drops a request's response and another fault fails the request,
+//     the request fails.
+//
+// If the client gives up while a failpoint holds its request, etcd never carries that request out. A fault such as LoseResponse can hit a
+// request only after the failpoints have let it through. A read is the exception, because request/N/KIND holds its response.
+//
+// A fault can also keep an operation from reaching a later failpoint. For example, FailRequest does not see a request that Blackhole holds
+// back.
+//
+// You may have set terms through the library, for example with GO_FAILPOINTS. These terms keep applying while a fault uses the same
+// failpoint. However, a count such as 2* starts again when the fault begins, and again when it ends. If you call failpoint.Enable or
+// failpoint.Disable during a fault, your call overrides the fault at that failpoint. If a process executes several runs in parallel,
+// failpoint.Enable affects only the first run.
 package point
 
 import (

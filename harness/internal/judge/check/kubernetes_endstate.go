@@ -57,7 +57,7 @@ func (o EndState) judge(m *manager) []record.Verdict {
 				failures = append(failures, worstVerdict(o, m, wrong[kind]))
 			}
 		case len(harm) > 0:
-			why := fmt.Sprintf("there may be %s: %s (docs/kubernetes.md#doubtful-objects)", search.what, harm[0].Text)
+			why := fmt.Sprintf("there may be %s: %s (examples/kubernetes/README.md#doubtful-objects)", search.what, harm[0].Text)
 			doubts = append(doubts, record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Finding: search.finding, Evidence: why})
 		case unchecked != "":
 			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, unchecked))

@@ -118,7 +118,7 @@ func noWorkReason(managers []*manager, all []*ownership) string {
 		return ""
 	}
 	return fmt.Sprintf("replica %d took the lease at %s, and no replica has changed an object since, so it is unknown whether one "+
-		"works without the lease. Give them work: docs/kubernetes.md#work-for-the-controller", taken.owner.Manager,
+		"works without the lease. Give them work: examples/kubernetes/README.md#work-for-the-controller", taken.owner.Manager,
 		record.Stamp(taken.From))
 }
 

@@ -12,7 +12,7 @@ import (
 const External = "external"
 
 // advice suggests what to do after a run that may not have affected the programs.
-const advice = "To find out, disturb each member in turn, as docs/reference/game-days.md shows."
+const advice = "To find out, disturb each member in turn, as deploy/README.md#game-days shows."
 
 // FaultSummary describes which members of an external cluster were disrupted during a run, and what a pass of the programs shows. faulty
 // reports whether any member was disrupted. The text is empty for a run that was not judged.

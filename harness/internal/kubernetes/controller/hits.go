@@ -142,7 +142,7 @@ func UntriedTarget(p *managers.Process, fault string) (string, error) {
 	if slices.ContainsFunc(g.Hits(), func(h Hit) bool { return h.Fault == fault }) {
 		return "", runstate.SkipError(fault + " has nothing more to try")
 	}
-	why := fmt.Sprintf("the controller has not %s lately; see docs/kubernetes.md#work-for-the-controller", needs[fault])
+	why := fmt.Sprintf("the controller has not %s lately; see examples/kubernetes/README.md#work-for-the-controller", needs[fault])
 	return "", runstate.SkipError(why)
 }
 

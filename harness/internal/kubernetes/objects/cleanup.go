@@ -18,7 +18,7 @@ func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
 
 	skip := func(finding, ruleName, text string) {
 		v := record.Verdict{Check: rule.EndState, Outcome: record.Skipped, Finding: finding, Rule: ruleName}
-		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
+		v.Evidence = text + " (examples/kubernetes/README.md#finalizers)"
 		skips = append(skips, v)
 	}
 	refused := h.refusedCleanups()

@@ -144,7 +144,7 @@ var Checks = []CheckInfo{
 	{Impact, Requirement, Unranked, "The faults have hit something that your client was using. This check never fails. If the " +
 		"faults of a built-in scenario hit nothing that a program was using, the scenario is skipped, and the result gives the reason."},
 	{SecondRun, Requirement, Unranked, "If a job is run again and exits with status 0, your `--check` passes afterwards. A failure " +
-		"means that the job has repeated a step or has skipped a step. See docs/jobs.md."},
+		"means that the job has repeated a step or has skipped a step. See docs/any-program.md#jobs."},
 }
 
 // ChecksByName returns the rows of [Checks] that have one of the given kinds.

@@ -5,13 +5,14 @@ type ChaosFault struct{ Name, Effect string }
 
 // ChaosGroup is a set of related faults. Condition is a sentence on what they all require, if anything.
 type ChaosGroup struct {
-	Title, Condition string
-	Faults           []ChaosFault
+	Condition string
+	Faults    []ChaosFault
 }
 
 // ChaosGroups has all faults.
 var ChaosGroups = []ChaosGroup{
-	{Title: "Faults on one message", Faults: []ChaosFault{
+	// Faults on one message.
+	{Faults: []ChaosFault{
 		{"refused", `A request fails, and has no effect. A write gets "too many requests", and a read gets etcd's timeout error. If ` +
 			"a read's deadline is less than 2.5 s away, the read fails at its deadline instead, because clientv3 would retry it " +
 			"until then."},
@@ -32,7 +33,8 @@ var ChaosGroups = []ChaosGroup{
 		{"late-renewal", "etcd renews a lease, but the response is late by two fifths of the TTL, or by 10 s if that is less. The " +
 			"response still arrives before the caller's deadline."},
 	}},
-	{Title: "Faults on watches", Faults: []ChaosFault{
+	// Faults on watches.
+	{Faults: []ChaosFault{
 		{"compacted", "etcd compacts its history just before it serves a read or a watch that specifies a revision. Before each " +
 			"compaction, the test advances the revision by writing and deleting an unrelated key."},
 		{"watch-ends", `All watches lose their stream. A watch that requires a leader gets the error "no leader". Any other watch ` +
@@ -41,7 +43,8 @@ var ChaosGroups = []ChaosGroup{
 		{"progress", "Each watch that uses WithProgressNotify gets a response without events, as it would after ten quiet minutes. A " +
 			"watch that started at the next revision gets this response only if some key has been written since then."},
 	}},
-	{Title: "Outages and cut-offs", Faults: []ChaosFault{
+	// Outages and cut-offs.
+	{Faults: []ChaosFault{
 		{"outage", "No instance of your code can connect to etcd for 70 s. etcd keeps running, so leases expire."},
 		{"outage-compacted", "No instance of your code can connect to etcd for 70 s, and etcd compacts its history before they " +
 			"reconnect."},
@@ -54,7 +57,8 @@ var ChaosGroups = []ChaosGroup{
 			"1 s, even if the lease was never renewed. Up to five minutes of this added lease time count as part of the outage. The " +
 			"test's own requests and leases are not affected."},
 	}},
-	{Title: "Faults of a cluster", Condition: "A fault of this kind needs Options.Members to be 3 or 5.", Faults: []ChaosFault{
+	// Faults of a cluster.
+	{Condition: "A fault of this kind needs Options.Members to be 3 or 5.", Faults: []ChaosFault{
 		{"leader-moves", "Another member becomes the leader."},
 		{"leader-dies", "The member that serves the oldest watch, if there is a watch, is made the leader. The leader is then down " +
 			"for 70 s. Only the election of a new leader counts as an outage."},
@@ -65,7 +69,8 @@ var ChaosGroups = []ChaosGroup{
 		{"no-progress", "The member that serves the oldest watch sends no progress notifications for 70 s."},
 		{"no-quorum", "The cluster has no quorum for 20 s."},
 	}},
-	{Title: "Faults on request", Condition: "A fault of this kind is tried only if Options.With names it.", Faults: []ChaosFault{
+	// Faults on request.
+	{Condition: "A fault of this kind is tried only if Options.With names it.", Faults: []ChaosFault{
 		{"refusing", `For 20 s, each write and each request for a new lease fails immediately with "too many requests". Reads and ` +
 			"lease renewals still work. This time counts as an outage."},
 		{"half-open", "All open connections go silent forever, as when a firewall forgets them. New connections work. A client " +

@@ -140,7 +140,7 @@ func faultTextByRole(r *record.Record, f record.Fault) string {
 	return strings.NewReplacer(roles...).Replace(f.Text)
 }
 
-// trialRules describes the rules for trials that docs/reference/request-faults.md leaves out. It is printed verbatim, so it is wrapped by
+// trialRules describes the rules for trials that docs/reference/verdicts.md leaves out. It is printed verbatim, so it is wrapped by
 // hand.
 const trialRules = `
 It has 75 s from the last fault, or its lease's TTL plus 30 s if that is longer. If a trial disturbs a
@@ -185,7 +185,7 @@ func (e Scenario) Print(out io.Writer) {
 	if e.trials {
 		fmt.Fprintln(out, "Two healthy runs show which requests the client makes. Each trial then starts it afresh, with one fault at one "+
 			"request.\nIf it recovers from a lost lease or watch, further trials make one request of that recovery fail."+
-			"\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/reference/request-faults.md.")
+			"\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/reference/verdicts.md#trials.")
 		fmt.Fprint(out, trialRules)
 		return
 	}

@@ -200,7 +200,7 @@ func TestSentenceDescribesImpact(t *testing.T) {
 }
 
 func TestExternalSentenceStartsWithObservedFaults(t *testing.T) {
-	const advice = "To find out, disturb each member in turn, as docs/reference/game-days.md shows."
+	const advice = "To find out, disturb each member in turn, as deploy/README.md#game-days shows."
 	run := report.Run{Engine: "external", Outcome: record.Passed, MaxStaleness: 1500}
 	for _, test := range []struct{ rule, tried, wantText string }{
 		{
