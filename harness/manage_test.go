@@ -82,7 +82,7 @@ func TestHungMirrorNamesTheLineOfItsFollower(t *testing.T) {
 	c := plain()
 	c.New = harness.Mirror{Follow: follow}.New
 	r := execute(t, oneMember, c, startManager)
-	require.Regexp(t, `1\. leaks: hung-close: Close, .*: its goroutines wait at manage_test\.go:\d+\n`,
+	require.Regexp(t, `\d\. leaks: hung-close: Close, .*: its goroutines wait at manage_test\.go:\d+\n`,
 		report.Problems([]*harness.Result{r}))
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -125,6 +126,9 @@ func TestBenchAgreesWithTheClientsOwnLog(t *testing.T) {
 						from = injected.To
 					}
 					want := w.recovery(r.Record, from, injected.From+m.Length)
+					if want > bench.Longest(bound.Production()) { // it was still stalling when the benchmark stops waiting
+						want = -1
+					}
 					require.InDelta(t, want.Seconds(), m.Took.Seconds(), 0.1, "seed %d", seed)
 					require.Equal(t, want < 0, m.Took < 0, "seed %d", seed)
 				}

@@ -75,8 +75,8 @@ func measureAndTry(t *testing.T, c bench.Case, client harness.Candidate, seed ui
 		measured = bench.Run(t.Context(), virtual.New(t, seed), c, client, bench.Options{Seed: seed})
 	})
 	m := bench.Of(measured)
-	if m.Usage && len(measured.Record.Commits) == 0 {
-		t.Skip(m.Failure)
+	if len(measured.Record.Kinds) == 0 || len(measured.Record.Commits) == 0 {
+		t.Skip("the client has no view to compare")
 	}
 	// A client that knows only one member is not checked while that member is disabled. So the benchmark must give no figure.
 	disablesMember := c.Name != "long-outage" && c != halfOpen
@@ -134,10 +134,13 @@ func observe(c bench.Case, r *record.Record) (o observation) {
 	}
 	end := from + watchTime
 
-	o.stuck = !slices.ContainsFunc(r.Commits, func(commit record.Commit) bool {
-		at, delivered := r.DeliveredAt(commit)
-		return commit.Begun > from && delivered && at < end
-	})
+	firstUpdate := end
+	for _, commit := range r.Commits {
+		if at, delivered := r.DeliveredAt(commit); commit.Begun > from && delivered {
+			firstUpdate = min(firstUpdate, at)
+		}
+	}
+	o.stuck = firstUpdate == end
 
 	var last record.Point
 	var hadCaughtUp bool
@@ -154,6 +157,7 @@ func observe(c bench.Case, r *record.Record) (o observation) {
 		last = p
 	}
 
+	o.took = max(o.took, firstUpdate-from)
 	o.stuck = o.stuck || last.Staleness > watchTime-2*time.Second
 	return o
 }

@@ -21,7 +21,7 @@ type watcher struct {
 }
 
 func (w watcher) candidate() harness.Candidate {
-	mirror := harness.Mirror{Follow: w.follow}
+	mirror := harness.Mirror{Follow: w.follow, Client: clientv3Defaults}
 	if !w.noKeepalive {
 		mirror.Client = setKeepalive
 	}

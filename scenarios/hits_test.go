@@ -148,8 +148,8 @@ func (c *plainClient) wasHit(rec *record.Record, f record.Fault) bool {
 	case "DelayWatch", "SilenceWatch", "WithholdEvents":
 		return during.hadWatch()
 	case "HangApply", "HangDisk", "Isolate", "SlowApply", "SlowDisk": // These faults do not affect an idle connection.
-		return during.hadWatch() || during.targetsLeader() || during.sent().requests
-	case "Backup", "MoveLeader", "Restore", "RestoreBumped": // These faults affect every later call to the cluster.
+		return during.hadWatch() || during.targetsLeader() || during.sent().requests || during.sent().watches
+	case "AddMember", "Backup", "MoveLeader", "Restore", "RestoreBumped": // These faults affect every later call to the cluster.
 		return slices.ContainsFunc(c.calls, func(call plainCall) bool { return call.isTo(f.Scope.Cluster) && f.From <= call.to })
 	}
 

@@ -51,7 +51,8 @@ func (o *ownership) releasedCleanly() bool {
 
 // checkEarlyRelease returns a violation if a leader gave up its lock although its lease had been granted or renewed within the last half of
 // its TTL. During a disruption, a release within one request timeout of that renewal is exempt, because no renewal can have timed out by
-// then. So is a release after a renewal that got no response, since the owner cannot know whether its lease still lives.
+// then. So is a release after a renewal that got no response for two request timeouts, or after an unanswered first renewal, at which
+// clientv3 ends a session early.
 func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	t := o.releaseTenure()
 	if t == nil || o.deletedAt >= 0 || !o.isLeader {
@@ -72,7 +73,9 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	if lease.Renewed < 0 || since > t.Timing.LeaseTTL/2 || disrupted && since <= t.Timing.RequestTimeout {
 		return nil // renewals may have been failing for a long time, or none can have failed yet
 	}
-	if disrupted && lease.Unanswered > 0 && o.to-lease.Unanswered > t.Timing.Slack {
+	isFirstRenewal := lease.Renewed == lease.At
+	waitedInVain := lease.Unanswered > 0 && (isFirstRenewal || o.to-lease.Unanswered > 2*t.Timing.RequestTimeout)
+	if disrupted && waitedInVain {
 		return nil
 	}
 	until := o.owner.End

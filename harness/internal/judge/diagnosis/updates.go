@@ -144,7 +144,7 @@ func (f *failure) readBehindItsWatch(since time.Duration) bool {
 	}
 	last := starts[len(starts)-1]
 	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
-		return u.Source == delivery.Read && between(u.At, last.At, f.v.At) && u.Revision+1 < last.Revision
+		return u.Source == delivery.Read && between(u.At, last.At, f.v.At-prompt) && u.Revision+1 < last.Revision
 	})
 }
 
@@ -201,7 +201,7 @@ func triedToReadAfterNewWatch(f *failure) bool {
 
 var errorNotRetried = rules{when(viewWasStale).unless(updateWasDelivered).say(findIgnoredRead)}
 
-// findIgnoredRead looks for a failed read, after which the manager started its watch, and never tried to read again.
+// findIgnoredRead looks for a failed first read, after which the manager started its watch, and never tried to read again.
 func findIgnoredRead(f *failure) string {
 	reads := f.troubledReads(0)
 	watch, hasWatch := f.lastWatch()
@@ -210,7 +210,7 @@ func findIgnoredRead(f *failure) string {
 	}
 	last := reads[len(reads)-1]
 	missing, _ := f.missingUpdate()
-	if !last.Failed || last.To > watch.From || missing.At > watch.From || f.readAgain(last.From) {
+	if !last.Failed || last.To > watch.From || missing.At > watch.From || f.readAgain(f.tenure().From) {
 		return ""
 	}
 	return fmt.Sprintf("Its read of %s failed at %s. It watched from then on, and never read the keys.", watch.Range, record.Stamp(last.To))

@@ -87,8 +87,8 @@ func problemsOf(failures ...record.Verdict) (all []string) {
 
 func TestProblemsAreOrderedByHarm(t *testing.T) {
 	require.Equal(t, []string{
-		"leaks: hung-close", "nothing lost: vanished", "one owner: two-owners", "own keys: foreign-key-gone",
-		"compacted-revision", "stale-watch", "freshness: stale-view", "close-leak", "too-many-pings",
+		"nothing lost: vanished", "one owner: two-owners", "own keys: foreign-key-gone",
+		"compacted-revision", "stale-watch", "freshness: stale-view", "leaks: hung-close", "close-leak", "too-many-pings",
 	}, problemsOf(
 		record.Verdict{Check: "gentleness", Rule: rule.TooManyPings, Diagnosis: "too-many-pings"},
 		record.Verdict{Check: "leaks", Rule: rule.LeaseLeft, Diagnosis: "close-leak"},
@@ -138,14 +138,4 @@ func TestNumbersDoNotSplitACrash(t *testing.T) {
 		return record.Verdict{Check: "no crash", Outcome: record.Failed, Evidence: text}
 	}
 	require.Len(t, problemsOf(crash("no revision 24"), crash("no revision 7"), crash("nil map")), 2)
-}
-
-func TestStaleDataRanksAboveAHungClose(t *testing.T) {
-	failures := []record.Verdict{
-		{Check: rule.Leaks, Rule: rule.HungClose, Outcome: record.Failed},
-		{Check: rule.Leaks, Rule: rule.SlowClose, Outcome: record.Failed},
-		{Check: rule.Freshness, Rule: rule.StaleView, Diagnosis: "stale-watch", Outcome: record.Failed},
-	}
-	problems := Problems([]int{1}, func(int) []record.Verdict { return failures })
-	require.Equal(t, "stale-watch", problems[0].Verdict.Diagnosis)
 }

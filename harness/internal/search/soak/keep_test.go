@@ -19,10 +19,13 @@ func TestSoakSavesEachOldProblemOnce(t *testing.T) {
 	c.Last, c.Workers, c.Explain = 9, 1, nil
 	c.Run = func(_ context.Context, seed uint64, _ schedule.Schedule) *harness.Result {
 		status := statuses[seed%3]
-		v := record.Verdict{Check: "freshness", Outcome: record.Failed, Diagnosis: "stale-watch", Baseline: status, Known: status != rank.New}
+		v := record.Verdict{Check: "freshness", Outcome: record.Failed, Diagnosis: "stale-watch", Baseline: status}
+		v.Known = status != rank.New
 		return &harness.Result{Seed: seed, Outcome: record.Failed, Verdicts: []record.Verdict{v}}
 	}
-	c.Save = func(_ schedule.Schedule, r *harness.Result, v record.Verdict) string { return fmt.Sprint(v.Baseline, " ", r.Seed) }
+	c.Save = func(_ schedule.Schedule, r *harness.Result, v record.Verdict) string {
+		return fmt.Sprint(v.Baseline, " ", r.Seed)
+	}
 	require.NoError(t, Run(t.Context(), c))
 
 	var files []string
