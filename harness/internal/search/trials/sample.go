@@ -33,8 +33,9 @@ func (r *Run) sample() {
 	repeatedEarlier := slices.ContainsFunc(later, func(s rpc.Stats) bool {
 		return s.First <= t.HitAt && s.Method != "LeaseKeepAlive"
 	})
-	// A follow-up fault replaces t.Hit, so the requests for a lease are counted from the loss of the leases.
-	sinceLoss := r.requestsAfter(trial.Hit{HitAt: t.LeasesLostAt})
+	// A follow-up fault replaces t.Hit, so the requests for a lease are counted from the loss of the leases. In virtual time, a request
+	// can come at that very instant.
+	sinceLoss := r.requestsAfter(trial.Hit{HitAt: t.LeasesLostAt - time.Nanosecond})
 	askedForLease := func(manager int) bool {
 		return slices.ContainsFunc(sinceLoss, func(s rpc.Stats) bool { return s.Method == "LeaseGrant" && s.Manager == manager })
 	}
