@@ -87,7 +87,8 @@ func examplesOf(t *testing.T, command string) (examples []string) {
 	_, help, _ = strings.Cut(strings.ReplaceAll(help, "\\\n", ""), "Examples:\n")
 	help, _, _ = strings.Cut(help, "\n\n")
 
-	for _, match := range regexp.MustCompile(`(?m)^  (?:source <\()?stormwatch\S* (.*?)(?:\)| +[#|] .*)?$`).FindAllStringSubmatch(help, -1) {
+	example := regexp.MustCompile(`(?m)^  (?:source <\()?stormwatch\S* (.*?)(?:\)| +[#|] .*)?$`)
+	for _, match := range example.FindAllStringSubmatch(help, -1) {
 		examples = append(examples, match[1])
 	}
 	require.NotEmpty(t, help)
