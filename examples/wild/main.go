@@ -5,6 +5,8 @@ package main
 import (
 	"slices"
 
+	"go.etcd.io/etcd/clientv3"
+
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -32,8 +34,12 @@ func catalogueScenarios() []harness.Scenario {
 }
 
 func libraries() []harness.Candidate {
-	return []harness.Candidate{
+	all := []harness.Candidate{
 		namingEndpoints(), namingResolver(), mirrorSyncer(), electionObserve(), concurrencyOwners(), leasingKV(),
 		vitess(), goZero(), apiserver(),
 	}
+	for i := range all {
+		all[i].Client = func(*clientv3.Config) {} // the track record is about the default settings
+	}
+	return all
 }

@@ -55,7 +55,7 @@ func TestConcurrencyElection(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestElection(t, concurrencyElection, contract.Options{Known: "hung-leader keys-deleted"})
+	contract.TestElection(t, concurrencyElection, contract.Options{Known: "steps-down-late hung-leader keys-deleted"})
 }
 
 func concurrencyElection(p contract.Process) (leads func() bool, stop func() error, err error) {
@@ -76,7 +76,7 @@ func TestConcurrencyMutex(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestLock(t, concurrencyMutex, contract.Options{Known: "handover hung-leader keys-deleted"})
+	contract.TestLock(t, concurrencyMutex, contract.Options{Known: "handover steps-down-late hung-leader keys-deleted"})
 }
 
 func concurrencyMutex(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {

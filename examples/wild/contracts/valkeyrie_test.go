@@ -26,5 +26,5 @@ func TestValkeyrieLock(t *testing.T) {
 			lost, err = lock.Lock(ctx)
 			return func() error { return lock.Unlock(p.Context) }, lost, err
 		}, kv.Close, err
-	}, contract.Options{Known: "handover hung-leader half-open keys-deleted"})
+	}, contract.Options{Known: "handover steps-down-late hung-leader half-open keys-deleted"})
 }
