@@ -21,7 +21,9 @@ func usesOneEndpoint(ctx context.Context, e Engine, s Scenario, c Candidate, o O
 	if r.Outcome != record.Failed || onlyLeaks {
 		return false
 	}
-	if c.OneEndpoint || c.kind().Separate || isLab || s.trial != nil || len(s.Clusters[0].Names()) == 1 {
+	hasChoice := !c.OneEndpoint && len(s.Clusters[0].Names()) > 1
+	canRepeat := !c.kind().Separate && !isLab && s.trial == nil
+	if !hasChoice || !canRepeat {
 		return false
 	}
 	// Each change of the target may put another member first. With a password, the client that the code receives connects to all members

@@ -259,7 +259,8 @@ func (o *ownership) checkKey() (wrong []violation) {
 
 // stepsDownLate reports whether the claim outlasted its key only because the owner noticed the expiry of its lease a little late.
 func (o *ownership) stepsDownLate() bool {
-	return o.key != nil && o.From < o.key.To && !o.owner.isEnd(o.to) && o.owner.stoppedSoonAfterExpiry(*o.key, o.to)
+	beganWithKey := o.key != nil && o.From < o.key.To
+	return beganWithKey && !o.owner.isEnd(o.to) && o.owner.stoppedSoonAfterExpiry(*o.key, o.to)
 }
 
 // stoppedSoonAfterExpiry reports whether a key of the manager vanished because its lease expired, and the manager stopped acting as the
@@ -272,15 +273,18 @@ func (m *manager) stoppedSoonAfterExpiry(key record.Holding, stopped time.Durati
 		ttl := cmp.Or(m.DeliveryLog(l.Cluster).LeaseTTL(l.ID), m.Timing.LeaseTTL)
 		return l.Cluster == key.Cluster && l.ID == key.Lease && m.MayHaveExpired(l, ttl, key.To)
 	})
-	return key.To >= 0 && !wasTaken && !m.hasResigned(key) && hasExpired && stopped-key.To <= bound.LateStepDown
+	wasRemoved := wasTaken || m.hasResigned(key)
+	isGoneByExpiry := key.To >= 0 && hasExpired && !wasRemoved
+	return isGoneByExpiry && stopped-key.To <= bound.LateStepDown
 }
 
 // hasResigned reports whether the manager has removed its key itself.
 func (m *manager) hasResigned(key record.Holding) bool {
 	log := m.DeliveryLog(key.Cluster)
 	return log != nil && slices.ContainsFunc(log.LeaseEvents, func(e delivery.LeaseEvent) bool {
-		removes := e.Action == delivery.RevokeLease && e.Lease == key.Lease || e.Action == delivery.DeleteKeys && e.Keys.Has(key.Key)
-		return removes && between(e.At, key.From, key.To)
+		revokes := e.Action == delivery.RevokeLease && e.Lease == key.Lease
+		deletes := e.Action == delivery.DeleteKeys && e.Keys.Has(key.Key)
+		return (revokes || deletes) && between(e.At, key.From, key.To)
 	})
 }
 
