@@ -114,7 +114,8 @@ func TestInterruptedExplainPrintsNothing(t *testing.T) {
 func TestInterruptedBenchPrintsPartialResults(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cmd := cliCommand(t, "bench", "--manager", "polling,dying", "--case", "leader-killed", "--runs", "2")
-	cmd.Env = append(cmd.Env, envCrashMode+"=hangup")
+	// With one processor the runs follow each other, so both runs of "polling" have ended when "dying" sends the signal.
+	cmd.Env = append(cmd.Env, envCrashMode+"=hangup", "GOMAXPROCS=1")
 	c := runToEnd(t, cmd)
 	require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
 	require.Regexp(t, `(?m)^leader-killed +polling +2 +\d+\.\d{3}s`, c.stdout)
