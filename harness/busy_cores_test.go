@@ -45,6 +45,7 @@ func TestLeadersAreStableOnBusyCores(t *testing.T) {
 			continue
 		}
 		require.Len(t, r.Record.Leaders, len(clusters), "a leader was elected that nobody asked for")
-		require.Len(t, r.Record.Watches, 2*len(clusters), "a watch moved that nobody touched")
+		const prefixes, streams = 2, 2 // the reference manager watches each prefix through two members
+		require.Len(t, r.Record.Watches, prefixes*streams*len(clusters), "a watch moved that nobody touched")
 	}
 }
