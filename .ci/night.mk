@@ -107,7 +107,7 @@ test-wild: ## tests of widely used libraries: examples/wild
 
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
-	$(call twice,go test -timeout 40m ./harness/internal/repotest -run TestTrackRecordProgramsReproduce -count 1 -parallel 4 -programs)
+	$(call twice,go test -timeout 40m ./harness/internal/repotest -run TestTrackRecordProgramsReproduce -count 1 -parallel 4 -all -programs)
 
 test-settings: ## the settings that explain gives for etcdctl, Python and Node, with the effects that it claims; about four minutes
 	examples/programs/install
