@@ -21,7 +21,7 @@ type difference struct {
 
 const onlyTheLog = "a hung log alone is real too, and harder for a client to notice; Defragment has the locked database"
 
-// differences lists the known differences, which docs/reference/schedules.md documents too. Change a fault to remove a difference only if
+// differences lists the known differences, which docs/reference/limits.md documents too. Change a fault to remove a difference only if
 // the difference changes the verdict on an ordinary client.
 var differences = []difference{
 	{
@@ -44,6 +44,15 @@ var differences = []difference{
 		requests:   []string{"renewal"},
 		etcds:      blocked,
 		ours:       answered,
+		reason:     onlyTheLog,
+	},
+	{
+		// Since etcd 3.7.5, a leader that has been replaced while its log hangs refuses a renewal at once.
+		operations: []string{"hung log and database"},
+		only:       leader,
+		requests:   []string{"renewal"},
+		etcds:      blocked,
+		ours:       "not a primary lessor",
 		reason:     onlyTheLog,
 	},
 	{
