@@ -138,7 +138,7 @@ test-kubernetes: ## examples/kubernetes/README.md and examples/kubernetes/mistak
 	go -C examples/kubernetes test ./fence
 	go -C examples/kubernetes build -o $(KUBERNETES)/ ./controller ./mistakes
 	KUBEBUILDER_ASSETS=$(KUBEBUILDER_ASSETS) go test ./harness/internal/repotest -run 'TestAControllerFails|TestControllerMistakes' -count 1 -timeout 40m \
-		-parallel 4 -controller $(KUBERNETES)/controller -mistakes $(KUBERNETES)/mistakes
+		-parallel 4 -all -controller $(KUBERNETES)/controller -mistakes $(KUBERNETES)/mistakes
 
 PROMETHEUS := v0.316.0
 
