@@ -267,7 +267,7 @@ func TestChaosSkipsRunThatMutexStops(t *testing.T) {
 	if gobuild.IsReplayBuild() {
 		t.Skip("no mutex stops the clock in this build")
 	}
-	command := `not tested: run this command instead: stormwatch test \S+ -run '\^` + t.Name() + `\$' -count=1\n`
+	command := `not tested: run this command instead: stormwatch test (-race )?\S+ -run '\^` + t.Name() + `\$' -count=1\n`
 	if !inChild(t, "FAIL", `--- SKIP: \S+/late-request@`, `(?s)`+command+`.*1 more skipped: a skipped run is not tested`) {
 		return
 	}

@@ -137,7 +137,7 @@ func TestStoppedClockFailsWithoutBreakingAPromise(t *testing.T) {
 	r := inChild(t, func(t *testing.T) { contract.TestRegistration(t, stalls, contract.Options{Known: "long-outage"}) }, "^long-outage$")
 	require.True(t, r.hasFailed(), r)
 	require.Empty(t, r.promises("broken"), r)
-	command := `not tested: run this command instead: stormwatch test \S+ -run '\^` + t.Name() + `\$' -count=1\n`
+	command := `not tested: run this command instead: stormwatch test (-race )?\S+ -run '\^` + t.Name() + `\$' -count=1\n`
 	require.Regexp(t, `(?s)`+command+`.*not tested +long-outage +a mutex has stopped the clock`, r)
 	require.NotContains(t, r, "Known:")
 }
