@@ -18,7 +18,7 @@ import (
 var longRunning = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
 
 // fewRuns matches the soaks and benchmarks that are short enough to finish, so that a page can show their whole result.
-var fewRuns = regexp.MustCompile(` (--runs 5|--seeds 1-5)( |$)`)
+var fewRuns = regexp.MustCompile(` (--runs (5|10)|--seeds 1-5)( |$)`)
 
 // firstResult matches a progress line such as "[1/20] ", which shows that a run or a row of a benchmark has finished. For a soak, the test
 // counts the saved results instead.

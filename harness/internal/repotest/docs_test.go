@@ -71,16 +71,14 @@ func TestDocumentedCommandsWork(t *testing.T) {
 	var path []string
 	// The nightly tier builds the real command. The test binary can act as the command, but cannot make a replay build of itself.
 	if testutil.IsNightly() && !testing.Short() {
-		installed = filepath.Join(t.TempDir(), "stormwatch")
-		output, code := execute(t, root, nil, "go", "build", "-o", installed, "./cmd/stormwatch")
-		require.Zero(t, code, output)
+		installed = buildCommand(t, root)
 		cache, err := os.UserCacheDir()
 		require.NoError(t, err)
 		// docs/reference/engines.md expects the reader to have an etcd on the PATH. The page builds etcd 3.5.21 before that, so a
 		// link to that build serves as the reader's etcd.
 		bin := filepath.Dir(installed)
 		require.NoError(t, os.Symlink(filepath.Join(cache, "stormwatch", "etcd", "3.5.21"), filepath.Join(bin, "etcd")))
-		path = []string{"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+		path = []string{pathWith(bin)}
 	}
 	t.Run("documents", func(t *testing.T) {
 		for _, name := range documents {
@@ -94,6 +92,11 @@ func TestDocumentedCommandsWork(t *testing.T) {
 					t.Chdir(s.clone)
 				} else {
 					t.Parallel()
+				}
+				// The soak's page shows the output of a replay build, which a command makes only in the folder in which it was built.
+				if installed != "" && name == "docs/soak.md" {
+					s.installed = buildCommand(t, s.clone)
+					s.exported = append(s.exported, pathWith(filepath.Dir(s.installed)))
 				}
 				s.runPage(t)
 				ran.Add(1)
@@ -109,6 +112,20 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		_, used := appliedRules.Load(i)
 		require.True(t, used, "the rule %q is unused: remove it", r.match)
 	}
+}
+
+// buildCommand builds stormwatch in a clone, and returns the path of the executable.
+func buildCommand(t *testing.T, clone string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "stormwatch")
+	output, code := execute(t, clone, nil, "go", "build", "-o", path, "./cmd/stormwatch")
+	require.Zero(t, code, output)
+	return path
+}
+
+// pathWith returns the variable PATH with a folder in front.
+func pathWith(dir string) string {
+	return "PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH")
 }
 
 // Each Go snippet in the documents must appear in a Go file of this repository, which proves that the snippet compiles. A whole Go file
