@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -85,13 +86,18 @@ func measureAndTry(t *testing.T, c bench.Case, client harness.Candidate, seed ui
 		require.Contains(t, m.Failure, "the control client could not use etcd either")
 		t.Skip("the client's only member is disabled, so there is no recovery time to compare with the schedule's")
 	}
+	// A client without a watch may send no request to the disabled member.
+	if measured.Record.Timing.Poll > 0 && strings.Contains(m.Failure, "the client was not using") {
+		require.True(t, m.NotJudged)
+		t.Skip("the fault missed the client's polls, so there is no recovery time to compare with the schedule's")
+	}
 	require.Empty(t, m.Failure)
 
 	s := sameFault(t, c, measured.Record)
 	t.Run("try", func(t *testing.T) {
 		tried = harness.Execute(t.Context(), virtual.New(t, seed), s.Scenario("try"), client, harness.Options{Seed: seed})
 	})
-	return m.Took, observe(c, tried.Record)
+	return m.Took, observe(c, tried)
 }
 
 // watchTime is how long a schedule watches the client after the event from which the benchmark measures.
@@ -124,9 +130,13 @@ type observation struct {
 	took time.Duration
 	// relapsed means that the view was stale again after it had caught up.
 	relapsed bool
+	// wentBack is when the view first went back to older data, counted like took, or zero if it never did. The view may then lack an entry
+	// for an instant. That counts as a stall, but does not show in the staleness.
+	wentBack time.Duration
 }
 
-func observe(c bench.Case, r *record.Record) (o observation) {
+func observe(c bench.Case, result *harness.Result) (o observation) {
+	r := result.Record
 	f := r.Faults[len(r.Faults)-1]
 	from := f.From
 	if c.Name == "long-outage" {
@@ -134,9 +144,20 @@ func observe(c bench.Case, r *record.Record) (o observation) {
 	}
 	end := from + watchTime
 
+	for _, v := range result.Failed() {
+		if v.Check == "no way back" && o.wentBack == 0 {
+			o.wentBack = v.At - from
+		}
+	}
+
 	firstUpdate := end
 	for _, commit := range r.Commits {
-		if at, delivered := r.DeliveredAt(commit); commit.Begun > from && delivered {
+		at, delivered := r.DeliveredAt(commit)
+		// The record does not show when a deletion was delivered. If the client has a view, the staleness below shows it.
+		if commit.Key == "" && !r.Viewless {
+			at, delivered = commit.At, true
+		}
+		if commit.Begun > from && delivered {
 			firstUpdate = min(firstUpdate, at)
 		}
 	}
@@ -178,6 +199,8 @@ func fitsAny(took time.Duration, seen []observation) bool {
 			return took < 0
 		case took < 0:
 			return o.took > watchTime/2
+		case o.wentBack > 0 && (took-o.wentBack).Abs() <= tolerance:
+			return true
 		case o.relapsed: // The benchmark may end before the view becomes stale again, and then measures a shorter time.
 			return took <= o.took+tolerance
 		}
