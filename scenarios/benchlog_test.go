@@ -72,9 +72,9 @@ func (w *loggingWatcher) follow(ctx context.Context, c *clientv3.Client) bool {
 }
 
 // recovery returns how long after from the log shows a new update, and no more update that is over 2 s late. It is negative if updates were
-// still late shortly before the time end.
-func (w *loggingWatcher) recovery(r *record.Record, from, end time.Duration) time.Duration {
-	const late, calm = 2 * time.Second, 5 * time.Second
+// still late in the last period of the length calm before the time end.
+func (w *loggingWatcher) recovery(r *record.Record, from, end, calm time.Duration) time.Duration {
+	const late = 2 * time.Second
 	took := time.Duration(-1)
 	for _, c := range r.Commits {
 		if c.Begun <= from || c.At > end || !strings.HasPrefix(c.Key, w.prefix) {
@@ -87,7 +87,7 @@ func (w *loggingWatcher) recovery(r *record.Record, from, end time.Duration) tim
 
 		isLate := arrived-c.At > late
 		switch {
-		case arrived > end-calm && isLate:
+		case arrived >= end-calm && isLate:
 			return -1
 		case arrived < end && (isLate || took < 0):
 			took = arrived - from
@@ -121,11 +121,12 @@ func TestBenchAgreesWithTheClientsOwnLog(t *testing.T) {
 					require.Empty(t, m.Failure)
 
 					injected := r.Record.Faults[0]
-					from := injected.From
+					from, calm := injected.From, 5*time.Second
+					// This case measures from the end of its fault, and stops as soon as the view has recovered.
 					if c.Name == "long-outage" {
-						from = injected.To
+						from, calm = injected.To, 0
 					}
-					want := w.recovery(r.Record, from, injected.From+m.Length)
+					want := w.recovery(r.Record, from, injected.From+m.Length, calm)
 					if want > bench.Longest(bound.Production()) { // it was still stalling when the benchmark stops waiting
 						want = -1
 					}
