@@ -166,6 +166,10 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 	}
 }
 
+// untilOutvoted is the longest time that a client stays with a dead cluster against its only configured member. It waits for 8 s, and
+// counts the votes every 3 s.
+const untilOutvoted = 11*time.Second + time.Millisecond
+
 // The only configured member loses its data, and comes back as a cluster of its own. A plain watch would keep its keys.
 func TestOnlyConfiguredMemberDoesNotOutvoteItsCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -181,7 +185,39 @@ func TestOnlyConfiguredMemberDoesNotOutvoteItsCluster(t *testing.T) {
 		require.Zero(t, w.Snapshot().History)
 
 		c.alpha.Stop()
-		time.Sleep(10 * time.Second)
+		time.Sleep(untilOutvoted)
 		require.Equal(t, "beta", w.Snapshot().Values[ownerKey].Value, "once the old cluster is gone, the configuration decides")
 	})
+}
+
+// A member that loses its data may take the client's other connections with it, or cause an election. Neither means that the cluster is
+// gone.
+func TestShortOutageGivesOnlyConfiguredMemberNoMajority(t *testing.T) {
+	for name, isWatching := range map[string]bool{"with a watch": true, "without a recent read": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startTakeover(t, 2, "", "http://m0")
+				if isWatching {
+					c.WatchChanges(servicePrefix, nil)
+				}
+				require.Equal(t, "alpha", c.owner(t))
+				time.Sleep(20 * time.Second)
+
+				c.taken.Store(1)
+				resume := c.alpha.Stop()
+				for range 4 {
+					_, err := c.Get(t.Context(), ownerKey)
+					require.Error(t, err, "the other cluster must not answer")
+					time.Sleep(500 * time.Millisecond)
+				}
+				resume()
+				time.Sleep(time.Minute)
+				require.Equal(t, "alpha", c.owner(t))
+
+				c.alpha.Stop()
+				time.Sleep(untilOutvoted)
+				require.Equal(t, "beta", c.owner(t), "once the old cluster is gone, the configuration decides")
+			})
+		})
+	}
 }

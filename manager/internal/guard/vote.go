@@ -77,7 +77,7 @@ func (p *pool) countVotes(h *history, refused *member) {
 	}
 
 	for _, majority := range voters {
-		if 2*len(majority) > len(p.configured) && !p.survivesWithout(majority) {
+		if 2*len(majority) > len(p.configured) && !p.survivesWithout(h, majority) {
 			p.follow(h, majority)
 			return
 		}
@@ -87,13 +87,23 @@ func (p *pool) countVotes(h *history, refused *member) {
 	}
 }
 
-// survivesWithout reports whether the voters are addresses of the current cluster's own members, and that cluster still works through a
+// survivesWithout reports whether the voters are addresses of the current cluster's own members, and that cluster may still work through a
 // discovered member. That is so if the only configured member has lost its data, and has come back as an empty cluster. Following it would
 // empty the watches. The caller holds the lock.
-func (p *pool) survivesWithout(voters []*member) bool {
-	isUnadvertised := func(m *member) bool { return !m.advertised }
+func (p *pool) survivesWithout(h *history, voters []*member) bool {
+	if slices.ContainsFunc(voters, func(m *member) bool { return !m.advertised }) {
+		return false
+	}
 	discovered := p.members[len(p.configured):]
-	return !slices.ContainsFunc(voters, isUnadvertised) && slices.ContainsFunc(discovered, (*member).works)
+	if slices.ContainsFunc(discovered, (*member).works) {
+		return true
+	}
+
+	// The discovered members may only be reconnecting, or electing a leader. So give them two rounds of checks to complete a read.
+	wait := 2*p.cfg.Options.BackoffCap + p.cfg.Options.RequestTimeout
+	isWaiting := time.Since(h.lastRead()) < wait || time.Since(voters[0].dissent.since) < wait
+	mayReturn := func(m *member) bool { return m.refusal == nil && !m.learner }
+	return isWaiting && slices.ContainsFunc(discovered, mayReturn)
 }
 
 // follow begins the history after h, with the cluster that the voters lead to. The caller holds the lock.
