@@ -77,6 +77,12 @@ func (p *pool) minority(h *history) (voters []*member, from time.Time) {
 		return nil, time.Time{}
 	}
 
+	first := slices.MinFunc(voters, func(a, b *member) int { return a.dissent.workingSince.Compare(b.dissent.workingSince) })
+	return voters, p.abandonAt(h, first.dissent.workingSince)
+}
+
+// abandonAt returns when the client may give up on the cluster of h, for another cluster that has worked since the given time.
+func (p *pool) abandonAt(h *history, workingSince time.Time) time.Time {
 	// After an outage of the client's network, a server of another cluster may just be the first to answer. So wait for one more round of
 	// checks.
 	wait := p.cfg.Options.BackoffCap + p.cfg.Options.RequestTimeout
@@ -85,12 +91,7 @@ func (p *pool) minority(h *history) (voters []*member, from time.Time) {
 		// time.
 		wait = abandonAfter
 	}
-	first := slices.MinFunc(voters, func(a, b *member) int { return a.dissent.workingSince.Compare(b.dissent.workingSince) })
-	from = first.dissent.workingSince.Add(wait)
-	if abandoned := readAt.Add(abandonAfter); abandoned.After(from) {
-		from = abandoned
-	}
-	return voters, from
+	return slices.MaxFunc([]time.Time{workingSince.Add(wait), h.lastRead().Add(abandonAfter)}, time.Time.Compare)
 }
 
 // withRefusal adds to a watch's error that a configured endpoint leads to another cluster, if one does. The errors of the members that are

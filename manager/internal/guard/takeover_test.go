@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -166,9 +167,9 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 	}
 }
 
-// untilOutvoted is the longest time that a client stays with a dead cluster against its only configured member. It waits for 8 s, and
+// untilOutvoted is the longest time that a client stays with a dead cluster against its only configured member. It waits for 30 s, and
 // counts the votes every 3 s.
-const untilOutvoted = 11*time.Second + time.Millisecond
+const untilOutvoted = 33*time.Second + time.Millisecond
 
 // The only configured member loses its data, and comes back as a cluster of its own. A plain watch would keep its keys.
 func TestOnlyConfiguredMemberDoesNotOutvoteItsCluster(t *testing.T) {
@@ -192,32 +193,59 @@ func TestOnlyConfiguredMemberDoesNotOutvoteItsCluster(t *testing.T) {
 
 // A member that loses its data may take the client's other connections with it, or cause an election. Neither means that the cluster is
 // gone.
-func TestShortOutageGivesOnlyConfiguredMemberNoMajority(t *testing.T) {
-	for name, isWatching := range map[string]bool{"with a watch": true, "without a recent read": false} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := startTakeover(t, 2, "", "http://m0")
-				if isWatching {
-					c.WatchChanges(servicePrefix, nil)
-				}
-				require.Equal(t, "alpha", c.owner(t))
-				time.Sleep(20 * time.Second)
-
-				c.taken.Store(1)
-				resume := c.alpha.Stop()
-				for range 4 {
-					_, err := c.Get(t.Context(), ownerKey)
-					require.Error(t, err, "the other cluster must not answer")
-					time.Sleep(500 * time.Millisecond)
-				}
-				resume()
-				time.Sleep(time.Minute)
-				require.Equal(t, "alpha", c.owner(t))
-
-				c.alpha.Stop()
-				time.Sleep(untilOutvoted)
-				require.Equal(t, "beta", c.owner(t), "once the old cluster is gone, the configuration decides")
-			})
-		})
+func TestOutageGivesOnlyConfiguredMemberNoMajority(t *testing.T) {
+	outages := map[string]func(c *takeover){
+		"the other members are away when the empty one appears": func(c *takeover) {
+			c.taken.Store(1)
+			defer c.alpha.Stop()()
+			time.Sleep(20 * time.Second)
+		},
+		"the other members are away later": func(c *takeover) {
+			c.take(1)
+			time.Sleep(time.Minute)
+			defer c.alpha.Stop()()
+			time.Sleep(20 * time.Second)
+		},
+		"the empty member answers first after a long outage of the network": func(c *takeover) {
+			c.take(1)
+			defer c.alpha.Stop()()
+			resume := c.beta.Stop()
+			time.Sleep(time.Minute)
+			resume()
+			time.Sleep(time.Second)
+		},
 	}
+	for name, outage := range outages {
+		for _, isWatching := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s/watching=%t", name, isWatching), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := startTakeover(t, 2, "", "http://m0")
+					if isWatching {
+						c.WatchChanges(servicePrefix, nil)
+					}
+					require.Equal(t, "alpha", c.owner(t))
+					time.Sleep(time.Minute)
+
+					outage(c)
+					time.Sleep(time.Minute)
+					require.Equal(t, "alpha", c.owner(t))
+
+					c.alpha.Stop()
+					time.Sleep(untilOutvoted)
+					require.Equal(t, "beta", c.owner(t), "once the old cluster is gone, the configuration decides")
+				})
+			})
+		}
+	}
+}
+
+func TestOnlyConfiguredMemberIsFollowedAtOnceIfAllMembersAreReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTakeover(t, 2, "", "http://m0")
+		w := c.WatchChanges(servicePrefix, nil)
+		time.Sleep(5 * time.Second)
+
+		c.take(3)
+		require.Equal(t, "beta", w.Snapshot().Values[ownerKey].Value)
+	})
 }

@@ -99,11 +99,17 @@ func (p *pool) survivesWithout(h *history, voters []*member) bool {
 		return true
 	}
 
-	// The discovered members may only be reconnecting, or electing a leader. So give them two rounds of checks to complete a read.
-	wait := 2*p.cfg.Options.BackoffCap + p.cfg.Options.RequestTimeout
-	isWaiting := time.Since(h.lastRead()) < wait || time.Since(voters[0].dissent.since) < wait
-	mayReturn := func(m *member) bool { return m.refusal == nil && !m.learner }
-	return isWaiting && slices.ContainsFunc(discovered, mayReturn)
+	mayReturn := func(m *member) bool {
+		hasPassedCheck := !m.checkedAt.IsZero() && m.refusal == nil
+		return hasPassedCheck && !m.learner && !slices.ContainsFunc(voters, m.is)
+	}
+	if !slices.ContainsFunc(discovered, mayReturn) {
+		return false
+	}
+
+	// The other members may only be reconnecting, or electing a leader. So the voters have to wait as long as a minority does.
+	since := voters[0].dissent.workingSince
+	return since.IsZero() || time.Now().Before(p.abandonAt(h, since))
 }
 
 // follow begins the history after h, with the cluster that the voters lead to. The caller holds the lock.
