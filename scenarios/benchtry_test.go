@@ -87,7 +87,8 @@ func measureAndTry(t *testing.T, c bench.Case, client harness.Candidate, seed ui
 		t.Skip("the client's only member is disabled, so there is no recovery time to compare with the schedule's")
 	}
 	// A client without a watch may send no request to the disabled member.
-	if measured.Record.Timing.Poll > 0 && strings.Contains(m.Failure, "the client was not using") {
+	onlyPolls := measured.Record.Timing.Poll > 0 && len(measured.Record.Watches) == 0
+	if onlyPolls && strings.Contains(m.Failure, "the client was not using") {
 		require.True(t, m.NotJudged)
 		t.Skip("the fault missed the client's polls, so there is no recovery time to compare with the schedule's")
 	}
@@ -199,7 +200,7 @@ func fitsAny(took time.Duration, seen []observation) bool {
 			return took < 0
 		case took < 0:
 			return o.took > watchTime/2
-		case o.wentBack > 0 && (took-o.wentBack).Abs() <= tolerance:
+		case o.wentBack > o.took && (took-o.wentBack).Abs() <= tolerance:
 			return true
 		case o.relapsed: // The benchmark may end before the view becomes stale again, and then measures a shorter time.
 			return took <= o.took+tolerance
