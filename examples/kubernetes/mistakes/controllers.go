@@ -98,13 +98,16 @@ func counts() {
 // former leader overwrites the copy with an old value.
 func copies() {
 	go every(4*time.Second, func() { set(work, "setting", "limit", time.Now().Unix()) })
-	var setting *corev1.ConfigMap
+	var copied string
 	election{lease: "leader", unfenced: !*fixed}.lead(func() {
-		// Copy the value from the previous round, so that the leader holds an old value no matter where it is suspended.
-		earlier := setting
-		setting, _ = cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting")
-		if earlier != nil {
-			set(client, "copy", "limit", earlier.Data["limit"])
+		// Write the previous round's value again, so that a suspended leader goes on with a value that the copy has already had.
+		// Only such a write counts as undoing another.
+		if copied != "" {
+			set(client, "copy", "limit", copied)
+		}
+		if setting, err := cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting"); err == nil {
+			copied = setting.Data["limit"]
+			set(client, "copy", "limit", copied)
 		}
 		set(client, "ticks", "at", time.Now())
 	})
