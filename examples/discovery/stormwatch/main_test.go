@@ -23,7 +23,8 @@ func TestMain(m *testing.M) {
 }
 
 // The plain client fails the expected check wherever its member silently falls behind. Without keepalive it also keeps dead connections,
-// and after a restore it mixes old and new data. It passes all other scenarios, except for a few that depend on luck.
+// after a restore it mixes old and new data, and after a long outage gRPC's default backoff delays its return. It passes all other
+// scenarios, except for a few that depend on luck.
 func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	mistakes := map[string]string{
 		"cluster-blackholed": "gentleness", "hung-apply-of-the-others": "gentleness",
@@ -37,7 +38,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		"quiet-then-frozen", "quiet-then-hung", "both-clusters-hurt", "revision-goes-back", "advertised-address-unreachable",
 		"one-watch-silent", "member-falls-silent", "hung-leader-is-all-it-reaches", "client-cut-off-with-minority", "repeated-failovers",
 		"refused-write-comes-true", "slow-leader-deposed", "last-cluster-hung", "changed-cluster-hung", "added-cluster-hung",
-		"hung-while-other-cluster-down", "last-cluster-restored", "restored-after-outage", hungAndBlackholed().Name,
+		"hung-while-other-cluster-down", "last-cluster-restored", "restored-after-outage", "long-outages", hungAndBlackholed().Name,
 	} {
 		mistakes[stale] = "freshness"
 	}
@@ -60,6 +61,10 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 			want := []string{cmp.Or(mistake, "freshness")}
 			if second := otherFailures[s.Name]; second != "" {
 				want = append(want, second)
+			}
+			// gRPC's random backoff decides whether the client is back before the run ends.
+			if s.Name == "long-outages" && slices.Contains(r.FailedChecks(), "nothing lost") {
+				want = append(want, "nothing lost")
 			}
 			require.ElementsMatch(t, want, r.FailedChecks(), r.String())
 		})
