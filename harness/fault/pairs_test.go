@@ -90,7 +90,7 @@ func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 	both, err := measure(t, in, pair[:]...)
 	if err != nil {
 		// A schedule leaves such a step out, and says so.
-		require.Regexp(t, `is down|has no quorum`, err)
+		require.Regexp(t, `is down|has no quorum|already has its alarm on`, err)
 		t.Skipf("the second fault is refused: %v", err)
 	}
 
@@ -103,6 +103,9 @@ func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 			op := operation{probe, start}
 			for i, one := range pair {
 				if delaysInBatches(one) && start > pair[1].from {
+					continue
+				}
+				if i == 1 && mayStillForward(one, probe) {
 					continue
 				}
 				limit := earliest(op, one, alone[i]) - tolerance
@@ -118,6 +121,12 @@ func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 func delaysInBatches(p period) bool {
 	isApplyDelay := strings.Contains(p.fault, "/apply,") && !strings.Contains(p.fault, "hang")
 	return isApplyDelay || strings.HasPrefix(p.fault, "SlowApply")
+}
+
+// mayStillForward reports whether a member may pass a probe's request on to the leader in spite of a second fault. A failed disk stops the
+// member only when it next writes to its log. If the first fault keeps new entries from it, it runs for longer than with that disk alone.
+func mayStillForward(second period, probe string) bool {
+	return strings.HasPrefix(second.fault, "FailDisk") && strings.HasPrefix(probe, "the effect of")
 }
 
 // earliest returns the earliest time at which a fault lets an operation succeed, according to a run with that fault alone.

@@ -112,9 +112,11 @@ var probes = map[string]func(prober) func() error{
 	"the effect of an abandoned write": func(p prober) func() error {
 		c, key := p.connect(), "/written/"+p.value
 		return func() error {
-			ctx, cancel := context.WithTimeout(p.ctx, patience)
-			defer cancel()
-			_, _ = c.Put(ctx, key, "")
+			go func() {
+				ctx, cancel := context.WithTimeout(p.ctx, patience)
+				defer cancel()
+				_, _ = c.Put(ctx, key, "")
+			}()
 			return p.etcd.awaitKey(p.ctx, key)
 		}
 	},
