@@ -301,15 +301,18 @@ func (l longFault) test(t *testing.T, extra string) {
 	text := fmt.Sprintf("cluster alpha 3%s; watch alpha/m1; %s%s", securityFor(extra), l.steps, extra)
 	steps, err := schedule.Parse(text)
 	require.NoError(t, err)
+	pair := steps.Scenario("pair")
+	// Beside the removal of a cluster, the extra fault is the only one. The run must be judged even if that fault misses the client.
+	pair.MustHit = false
 
 	for _, client := range l.clients(t) {
-		r := executeBriefly(t, 1, steps.Scenario("pair"), client)
+		r := executeBriefly(t, 1, pair, client)
 		isCured := l.isCured != nil && l.isCured(r.Record)
 		isUntested := r.Outcome == record.Passed && strings.Contains(r.String(), "not tested: "+l.doubt)
 		assert.True(t, slices.Contains(r.FailedChecks(), l.check) || isUntested || isCured, "%s\n%s", text, r)
 	}
 
-	r := executeBriefly(t, 1, steps.Scenario("pair"), scenarios.Reference())
+	r := executeBriefly(t, 1, pair, scenarios.Reference())
 	assert.Equal(t, record.Passed, r.Outcome, "%s\n%s", text, r)
 }
 
