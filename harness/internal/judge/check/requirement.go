@@ -42,6 +42,19 @@ func judgeRequirement(whole *record.Record, q requirement.Requirement, dropsFact
 func recordFor(whole *record.Record, q requirement.Requirement, dropsFacts bool) *record.Record {
 	r := recordAt(whole, q)
 	r.Scenario.IgnoresDroppedFacts = !dropsFacts
+	if !dropsFacts {
+		return r
+	}
+
+	// A deletion may be recorded seconds after it began, as for an expired lease or an unparsable value. Without it, a view that has
+	// already removed the entry would seem to have dropped it.
+	later := whole.Commits[len(r.Commits):]
+	r.Commits = slices.Clip(r.Commits)
+	for _, c := range later {
+		if c.Value == "" && c.Begun <= q.At {
+			r.Commits = append(r.Commits, c)
+		}
+	}
 	return r
 }
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -92,4 +93,24 @@ func TestFaultThatEndsAfterTheRecovery(t *testing.T) {
 			require.Equal(t, c.want, Stopwatch(r, q).Took)
 		})
 	}
+}
+
+// The view loses an entry from 21 s to 24 s. At 59 s it rightly removes the entry, but the deletion is recorded only after the wait has
+// ended at 60 s.
+func TestDeletionThatIsRecordedLateIsNoStall(t *testing.T) {
+	entry := record.Subject{Name: "entry"}
+	r := recordWithSilences()
+	r.Commits = append(r.Commits,
+		record.Commit{Begun: 10 * s, At: 10 * s, Cluster: "alpha", Subject: entry, Value: "v"},
+		record.Commit{Begun: 59 * s, At: 62 * s, Cluster: "alpha", Subject: entry})
+	for at, value := range map[time.Duration]string{10 * s: "v", 21 * s: "", 24 * s: "v", 59 * s: ""} {
+		r.Views = append(r.Views, record.View{At: at, Cluster: "alpha", Changes: []record.Change{{Subject: entry, Value: value}}})
+	}
+	slices.SortStableFunc(r.Commits, func(a, b record.Commit) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(r.Views, func(a, b record.View) int { return cmp.Compare(a.At, b.At) })
+	r.Scenario.Requirements = append(r.Scenario.Requirements, untilHeal(r, runstate.Measured))
+
+	results, _ := JudgeRequirements(r)
+	require.Len(t, results, 1)
+	require.Equal(t, 4*s, results[0].Took, results[0].Evidence)
 }
