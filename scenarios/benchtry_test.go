@@ -47,9 +47,10 @@ func TestBenchAgreesWithTry(t *testing.T) {
 
 // requireAgreement checks, in a subtest, that the benchmark and a schedule with the same fault show the same recovery time. Two runs with
 // one seed can differ, because the seed decides neither gRPC's choice of a member nor its pauses between dials. So after a disagreement,
-// both runs are repeated until each measurement fits some run of the schedule. The test fails if at least 4 of 20 measurements fit none.
+// both runs are repeated until each measurement fits some run of the schedule. The test fails if at least 12 of 60 measurements fit none.
+// With fewer attempts, the schedule's runs could miss by chance an outcome that both have in one run of seven.
 func requireAgreement(t *testing.T, c bench.Case, client harness.Candidate, seed uint64) {
-	const attempts = 20
+	const attempts = 60
 	t.Run(fmt.Sprintf("%s/%s/%d", c.Name, client.Name, seed), func(t *testing.T) {
 		if testutil.Delegated(t) {
 			return
