@@ -3,6 +3,7 @@ package rank
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,6 +25,7 @@ import (
 //	freshness: HangDisk on the watched leader   the failures of a check that a soak has shrunk to this cause
 //	hung-leader-disk: stale-watch, honesty      problems and checks, in one scenario
 //	hung-leader-disk: isolation: stale-view     a problem, in one check of one scenario
+//	[election] stale-watch                      any of these forms, for one candidate
 
 // Undiagnosed stands for all failures that no diagnosis fits.
 const Undiagnosed = "undiagnosed"
@@ -52,7 +54,23 @@ func ruleNames() (all []string) {
 
 // KnownEntry is one item of a --known file. Name is a problem, a check, or the cause of a shrunk failure. Scope is the scenario or check
 // before the first colon, or empty. Check is set only in the three-part form "scenario: check: problem".
-type KnownEntry struct{ Scope, Check, Name string }
+type KnownEntry struct {
+	Scope, Check, Name string
+	// Candidate is the only candidate that the entry applies to, or empty for all. [KnownList.For] selects the entries of a candidate.
+	Candidate string `json:",omitempty"`
+}
+
+// CandidatePrefix returns the text with which a line names its candidate, such as "[election] ". It returns "" for an empty name. The
+// brackets tell a candidate from a scenario or a schedule file, which may have the same name.
+func CandidatePrefix(name string) string {
+	if name == "" {
+		return ""
+	}
+	return "[" + name + "] "
+}
+
+// candidateLine matches a line that begins with a candidate.
+var candidateLine = regexp.MustCompile(`^\[ *([^] ][^]]*?) *\]:? *(.*)$`)
 
 // String returns the entry as a line.
 func (e KnownEntry) String() string {
@@ -62,14 +80,20 @@ func (e KnownEntry) String() string {
 			text = scope + ": " + text
 		}
 	}
-	return text
+	return CandidatePrefix(e.Candidate) + text
 }
 
 // ParseKnown returns the entries of lines without comments, in order and each once. It does not validate them: see [KnownEntry.Validate].
 func ParseKnown(lines []string) (entries KnownList) {
 	seen := map[KnownEntry]bool{}
 	for _, line := range lines {
+		candidate := ""
+		if match := candidateLine.FindStringSubmatch(line); match != nil {
+			candidate = match[1]
+			line = match[2]
+		}
 		for _, e := range parseLine(line) {
+			e.Candidate = candidate
 			if !seen[e] {
 				seen[e], entries = true, append(entries, e)
 			}
@@ -179,7 +203,7 @@ type Failure struct {
 	Cause string
 }
 
-// Accepts reports whether the entry makes a failure known.
+// Accepts reports whether the entry makes a failure known. It ignores the entry's candidate; see [KnownList.For].
 func (e KnownEntry) Accepts(f Failure) bool {
 	problem := e.namesProblem(f.Verdict)
 	switch {

@@ -174,3 +174,21 @@ func TestLineAcceptsNoRelatedProblem(t *testing.T) {
 		require.True(t, list.Accepts(failure), proposed)
 	}
 }
+
+func TestLineCanNameItsCandidate(t *testing.T) {
+	failure := Failure{Verdict: record.Verdict{Check: "leaks", Diagnosis: "close-leak"}, Scenario: "calm"}
+	for _, line := range []string{
+		"[the cache] close-leak", "[the cache]: leaks", "[ the cache ]calm: stale-watch, leaks", "[the cache] calm: leaks: close-leak",
+	} {
+		list, err := ReadKnown(line, []string{"calm"})
+		require.NoError(t, err, line)
+		require.True(t, list.For("the cache").Accepts(failure), line)
+		require.Empty(t, list.For("election"), line)
+		require.Equal(t, list[:1], ParseKnown([]string{list[0].String()}), line)
+	}
+
+	for _, line := range []string{"[cache]", "[] leaks", "[cache leaks"} {
+		_, err := ReadKnown(line, []string{"calm"})
+		require.ErrorContains(t, err, "names no failure", line)
+	}
+}

@@ -44,6 +44,11 @@ func ReadKnown(file string, scenarios []string) (KnownList, error) {
 	return list, nil
 }
 
+// For returns the entries that apply to a candidate: those that name it, and those that name no candidate.
+func (l KnownList) For(candidate string) KnownList {
+	return slices.DeleteFunc(slices.Clone(l), func(e KnownEntry) bool { return e.Candidate != "" && e.Candidate != candidate })
+}
+
 // Accepts reports whether an entry makes a failure known.
 func (l KnownList) Accepts(f Failure) bool {
 	return slices.ContainsFunc(l, func(e KnownEntry) bool { return e.Accepts(f) })
