@@ -22,7 +22,8 @@ func fixID(name string) string { return "fix-" + name }
 // fixesOf returns the fix for each problem with a diagnosis. It adds the section on HAProxy if that helps with any of the problems.
 func fixesOf(problems []problem) (list []fix) {
 	for _, p := range problems {
-		if d, ok := diagnosis.Find(p.Name); ok {
+		isListed := slices.ContainsFunc(list, func(f fix) bool { return f.ID == fixID(p.Name) })
+		if d, ok := diagnosis.Find(p.Name); ok && !isListed {
 			list = append(list, fix{fixID(d.Name), d.String(), toHTML(d.Explanation())})
 		}
 	}

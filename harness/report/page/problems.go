@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -51,9 +52,20 @@ func pointersTo(runs []report.Run) []*report.Run {
 	return all
 }
 
-// rankProblems groups the failures of runs into problems.
-func rankProblems(runs []*report.Run) []*rank.Problem[*report.Run] {
-	return rank.Problems(runs, func(r *report.Run) []record.Verdict { return failures(*r) })
+// rankProblems groups the failures of runs into problems, with the new ones first. Each manager has its own problems, because the same
+// mistake in two managers needs two fixes, and may be new in only one of them.
+func rankProblems(runs []*report.Run) (all []*rank.Problem[*report.Run]) {
+	byManager := map[string][]*report.Run{}
+	for _, r := range runs {
+		byManager[r.Manager] = append(byManager[r.Manager], r)
+	}
+	for _, manager := range slices.Sorted(maps.Keys(byManager)) {
+		all = append(all, rank.Problems(byManager[manager], func(r *report.Run) []record.Verdict { return failures(*r) })...)
+	}
+
+	urgency := func(p *rank.Problem[*report.Run]) int { return slices.Index(rank.Statuses, rank.Status(p.Verdict)) }
+	slices.SortStableFunc(all, func(a, b *rank.Problem[*report.Run]) int { return urgency(a) - urgency(b) })
+	return all
 }
 
 // problemsOf returns the problems in the runs, with the new ones first. For a single run it returns none unless they add something to the
@@ -70,10 +82,7 @@ func problemsOf(runs ...*report.Run) []problem {
 	differInSeeds := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Seed != runs[0].Seed })
 	severalScenarios := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Scenario != runs[0].Scenario })
 	runName := func(r *report.Run) string {
-		switch {
-		case severalManagers:
-			return r.Scenario + " with " + r.Manager
-		case differInSeeds && !severalScenarios:
+		if differInSeeds && !severalScenarios {
 			return fmt.Sprint("seed ", r.Seed)
 		}
 		return r.Scenario
@@ -91,6 +100,9 @@ func problemsOf(runs ...*report.Run) []problem {
 			// Use the bare fix. The description from package rank also refers to the explain command, which the reader may not have.
 			one.Fix = d.Fix
 			one.Remedies = remediesOf(p, runName)
+		}
+		if severalManagers {
+			one.Title = rank.CandidatePrefix(p.Worst.Manager) + one.Title
 		}
 		if len(runs) > 1 {
 			one.Seen = rank.Names(append([]*report.Run{p.Worst}, p.Runs...), runName)

@@ -47,7 +47,7 @@ func TestIndexListsEachProblemOnce(t *testing.T) {
 		`<li><h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n`+
 		`<li><h2>leaks: a goroutine</h2><p></p>[^\n]*\n</ol>`, header(t, runs...))
 	require.Contains(t, render(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
-	require.Contains(t, header(t, diagnosedRun("a", "stale-watch"), sample.Recovers()), "Seen in: a with naive<")
+	require.Contains(t, header(t, diagnosedRun("a", "stale-watch"), sample.Recovers()), "<h2>[naive] stale-watch: ")
 }
 
 func TestSavedRunsGiveTheSameProblems(t *testing.T) {
@@ -118,7 +118,7 @@ func TestKnownProblemsFollowTheNewOne(t *testing.T) {
 	accepted := diagnosedRun("a", "stale-watch")
 	accepted.Verdicts[0].Known = true
 	leak := record.Verdict{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine"}
-	leaky := report.Run{Scenario: "b", Outcome: record.Failed, Again: "run b", Verdicts: []record.Verdict{leak}}
+	leaky := report.Run{Scenario: "b", Manager: accepted.Manager, Outcome: record.Failed, Again: "run b", Verdicts: []record.Verdict{leak}}
 
 	require.Regexp(t, `(?s)1 new problem, 1 known.*<h2>new: leaks.*>run b<.*<h2>known: stale-watch`, header(t, accepted, leaky))
 	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{}), `data-verdict="known"`)
@@ -136,4 +136,14 @@ func TestPageLabelsSkippedRuns(t *testing.T) {
 		require.Contains(t, text, want)
 	}
 	require.NotContains(t, text, "not asked")
+}
+
+func TestEachManagerHasItsOwnProblems(t *testing.T) {
+	cache, election := diagnosedRun("a", "stale-watch"), diagnosedRun("a", "stale-watch")
+	cache.Manager = "cache"
+	cache.Verdicts[0].Known = true
+	election.Manager = "election"
+
+	require.Regexp(t, `(?s)\[election\] stale-watch.*\[cache\] stale-watch`, header(t, cache, election))
+	require.Equal(t, 1, strings.Count(render(t, []report.Run{cache, election}, page.Options{}), `id="fix-stale-watch"`))
 }

@@ -54,7 +54,7 @@ type Collector struct {
 	Runs []report.Run
 
 	counts [priorities]int
-	// failures has the failed verdicts of the first run with each combination of problems.
+	// failures has the failed verdicts of the first run with each combination of a manager and problems.
 	failures map[string][]record.Verdict
 }
 
@@ -68,7 +68,7 @@ func (c *Collector) Add(r report.Run) {
 	c.counts[own]++
 
 	failed := failures(r)
-	problems := rank.Signature(failed)
+	problems := r.Manager + "\n" + rank.Signature(failed)
 	first, isSeen := c.failures[problems]
 	if !isSeen {
 		if c.failures == nil {
