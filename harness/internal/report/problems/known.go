@@ -88,8 +88,8 @@ func trialEnds(r *harness.Result) (ends []record.Verdict) {
 }
 
 // Undecided returns an error if some failures could not be compared with the baseline. The error lists the --known lines that would accept
-// them.
-func Undecided(results []*harness.Result) error {
+// them. Those lines name the candidate, unless it is empty.
+func Undecided(results []*harness.Result, candidate string) error {
 	lines := map[string]bool{}
 	for _, r := range results {
 		for _, v := range r.Verdicts {
@@ -108,8 +108,9 @@ func Undecided(results []*harness.Result) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	return fmt.Errorf("undecided problems may be new. To accept them in later runs, add these lines to a file for --known:\n  %s",
-		strings.Join(slices.Sorted(maps.Keys(lines)), "\n  "))
+	start := "\n  " + rank.CandidatePrefix(candidate)
+	return fmt.Errorf("undecided problems may be new. To accept them in later runs, add these lines to a file for --known:%s%s",
+		start, strings.Join(slices.Sorted(maps.Keys(lines)), start))
 }
 
 // NothingTested returns an error if problems that the baseline also has ended every run early, so that no regression could have been
@@ -138,9 +139,9 @@ func NothingTested(results []*harness.Result) error {
 	return fmt.Errorf("nothing was tested, since old problems have ended every run early; first fix “%s”", names)
 }
 
-// PrintKnownLines prints the --known lines that would accept the new failures in results, if there are any. where names the place to which
-// the user should add them.
-func PrintKnownLines(out io.Writer, results []*harness.Result, where string) {
+// PrintKnownLines prints the --known lines that would accept the new failures in results, if there are any. The lines name the candidate,
+// unless it is empty. where names the place to which the user should add them.
+func PrintKnownLines(out io.Writer, results []*harness.Result, candidate, where string) {
 	var all []rank.Failure
 	for _, r := range results {
 		for _, v := range failures(r) {
@@ -162,6 +163,7 @@ func PrintKnownLines(out io.Writer, results []*harness.Result, where string) {
 	}
 	fmt.Fprintf(out, "To accept the new failures, add these lines to %s:\n", where)
 	for _, e := range entries {
+		e.Candidate = candidate
 		fmt.Fprintf(out, "  %s\n", e)
 	}
 }
