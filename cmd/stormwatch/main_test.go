@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -8,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 func TestBuiltInManagerIsNotTakenForTheUsersProgram(t *testing.T) {
@@ -29,4 +32,29 @@ func TestListMarksThePullRequestScenarios(t *testing.T) {
 		registration-lease-revoked close-while-everything-hangs long-outages auth-token-expired request-faults
 		registration-deleted reads-fail owner-blackholed standby-takes-over no-leader compacted-then-reads-fail
 		registration-lease-revoked-often half-open-connection`), marked)
+}
+
+func TestInstalledCommandRefusesTheFolderOfInit(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("go.mod", []byte("// Created by stormwatch init\nmodule example.com/shop/stormwatch\n"), 0o600))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // so that a command which is not refused ends at once
+
+	for _, line := range []string{
+		"run hung-leader-disk", "run --manager mine", "try Kill(alpha/m1)", "shrink leader-killed", "soak --seeds 1-1", "bench", "matrix",
+		"lab --stale-leader",
+	} {
+		output, status := runCommand(ctx, catalogue(), strings.Fields(line)...)
+		require.Equal(t, 2, status, output)
+		require.Contains(t, output, "run:\n  go run . "+shell.Line(strings.Fields(line)...)+"\n")
+	}
+
+	output, _ := runCommand(ctx, catalogue(), "run", "leader-moved", "--manager", "naive")
+	require.Contains(t, output, "interrupted after 0 of 1 runs")
+}
+
+func TestEveryStockCandidateIsBuiltIn(t *testing.T) {
+	for _, c := range catalogue().Candidates {
+		require.True(t, c.BuiltIn, "run would test %s by default, in place of reference", c.Name)
+	}
 }

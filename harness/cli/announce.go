@@ -13,16 +13,22 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/internal/redact"
 	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/workspace"
 )
 
 // The functions in this file print what a command is about to test, unless the command line makes that obvious. Without these lines, a user
 // could mistake a Go manager's pass for a pass of their own program, or run commands from someone else's file without noticing.
 
-// announceFallback prints which Go manager is tested, and why, if the user has chosen neither a program nor a manager.
-func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client) {
-	if client.Program != nil || cmd.Flags().Changed("manager") {
-		return
+// announceFallback prints which Go managers are tested, and why, if the user has chosen neither a program nor a manager. It returns an
+// error instead if those managers cannot be what the user means.
+func (f *clientFlags) announceFallback(cmd *cobra.Command, c Catalogue, clients ...runner.Client) error {
+	if clients[0].Program != nil || cmd.Flags().Changed("manager") {
+		return nil
 	}
+	if err := c.refuseInstalledCommand(); err != nil {
+		return err
+	}
+
 	why := ""
 	if isBuiltInCommand() {
 		why = "for your own program, use --exec, --file or " + config.DefaultFile
@@ -39,14 +45,25 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 			why = "this folder has no " + config.DefaultFile + "; did you mean --file " + shell.Quote(nearby) + "?"
 		}
 	}
-	what := "the Go manager " + client.Name
-	if client.Name == "" {
-		what = "the Go managers"
+	what := "the Go manager " + clients[0].Name
+	if clients[0].Name == "" || len(clients) > 1 {
+		what = strings.TrimSpace("the Go managers " + strings.Join(clientNames(clients), ", "))
 	}
 	if why != "" {
 		what += " (" + why + ")"
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "testing", what)
+	return nil
+}
+
+// refuseInstalledCommand returns an error if the stock command runs in the folder of init. The user wants to test the adapter in that
+// folder, which is not part of this binary, and would take the pass of a built-in client for a pass of the adapter.
+func (c Catalogue) refuseInstalledCommand() error {
+	if !isBuiltInCommand() || !(workspace.Folder{Dir: "."}).IsFromInit() {
+		return nil
+	}
+	return fmt.Errorf("this installed command has only the built-in clients, which --manager selects. "+
+		"To test your code in this folder, run:\n  go run . %s", redact.HideArgs(c.args))
 }
 
 // announceIgnoredFile prints why a command does not read the folder's stormwatch.yaml, if there is one.

@@ -24,7 +24,8 @@ func (b *benchmark) openBenchBaseline(cmd *cobra.Command, list []*series) (*gate
 	}
 	c := b.catalogue
 	c.gate = new(gateSummary) // a benchmark is no gate, so its output does not end with a verdict
-	return tested.openBaseline(cmd, c, b.against, plainFlag{plain: true}, false)
+	builds, err := openBaselines(cmd, c, []testbed{tested}, b.against, plainFlag{plain: true}, false)
+	return builds[tested.manager.Name], err
 }
 
 // withBaseline measures each series in the baseline too, with the same seeds. It returns the list with each baseline's series before its

@@ -130,45 +130,20 @@ func (b *benchmark) runsOn(e runner.Engine) int {
 	return cmp.Or(b.runs, runsInRealTime)
 }
 
-// chosenManagers returns the clients to measure: the user's program, if there is one, and the managers that --manager names. Without
-// either, it returns the catalogue's default managers that support the workload, or the whole catalogue if there are none.
-func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
-	var list []harness.Candidate
+// chosenManagers returns the clients to measure: the user's program, if there is one, or else the chosen Go managers.
+func (b *benchmark) chosenManagers() (list []harness.Candidate, err error) {
 	if b.client.Program != nil {
-		list = append(list, b.manager)
+		list = []harness.Candidate{b.manager}
+	} else if list, err = b.catalogue.chooseCandidates(b.managers, b.catalogue.benchNames(), b.workload); err != nil {
+		return nil, err
 	}
-	for _, name := range b.managers {
-		m, err := b.catalogue.candidate(name)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, m)
-	}
-	if len(list) == 0 {
-		list = slices.DeleteFunc(slices.Clone(b.catalogue.Candidates), func(m harness.Candidate) bool {
-			return !b.catalogue.isBenchDefault(m) || checkWorkload(m, b.workload) != nil
-		})
-	}
-	if len(list) == 0 {
-		list = b.catalogue.Candidates
-	}
+
 	for _, m := range list {
-		if err := checkWorkload(m, b.workload); err != nil {
-			return nil, err
-		}
 		if err := b.sweep.check(m); err != nil {
 			return nil, err
 		}
 	}
 	return list, nil
-}
-
-// isBenchDefault reports whether bench measures a manager if --manager is not given.
-func (c Catalogue) isBenchDefault(m harness.Candidate) bool {
-	if len(c.ForBench) > 0 {
-		return slices.Contains(c.ForBench, m.Name)
-	}
-	return m.Caught == ""
 }
 
 // chosenCases returns the cases named by --case and --fault, or the default ones.

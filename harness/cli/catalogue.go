@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
@@ -14,8 +15,9 @@ import (
 
 // Catalogue is what a command offers: the managers that it can test and the scenarios that it can run them through.
 type Catalogue struct {
-	// Candidates are the managers that can be tested; at least one is needed, and each needs a unique name and a workload. The first is
-	// the default of --manager.
+	// Candidates are the managers that can be tested; at least one is needed, and each needs a unique name and a workload. Without
+	// --manager, run, soak and bench test every candidate that is not built in and has no known bug, and try tests the first of those. If
+	// there is no such candidate, they test the first candidate of the list.
 	Candidates []harness.Candidate
 	// Scenarios are the scenarios that run can execute. With none, try and bench still work.
 	Scenarios []harness.Scenario
@@ -28,7 +30,7 @@ type Catalogue struct {
 	ForControllers []string
 	// ForProbes names the scenarios that are added to the defaults if a program has both --probe and --write.
 	ForProbes []string
-	// ForBench names the candidates that bench compares by default. If empty, it compares all that have no known bug.
+	// ForBench names the candidates that bench compares by default. If empty, it compares those that run tests.
 	ForBench []string
 
 	keys   *keys.Loader
@@ -83,9 +85,7 @@ func mapSlice[T, U any](list []T, f func(T) U) []U {
 	return all
 }
 
-func (c Catalogue) candidateNames() []string {
-	return mapSlice(c.Candidates, func(m harness.Candidate) string { return m.Name })
-}
+func (c Catalogue) candidateNames() []string { return mapSlice(c.Candidates, candidateName) }
 
 func (c Catalogue) scenarioNames() []string {
 	return mapSlice(c.Scenarios, func(s harness.Scenario) string { return s.Name })
@@ -106,6 +106,12 @@ func (c Catalogue) candidate(name string) (harness.Candidate, error) {
 	all := c.candidateNames()
 	if i := slices.Index(all, name); i >= 0 {
 		return c.Candidates[i], nil
+	}
+	if err := c.refuseInstalledCommand(); err != nil {
+		return harness.Candidate{}, err
+	}
+	if strings.Contains(name, ",") {
+		return harness.Candidate{}, fmt.Errorf("--manager %s: this command tests one manager; run and soak take a list", name)
 	}
 	if name == "hedged" || name == "protected" {
 		return harness.Candidate{}, fmt.Errorf("the manager %s was removed; choose another with --manager, such as %s", name, all[0])

@@ -17,6 +17,7 @@ import (
 // clientFlags are the flags that choose the client under test: --manager, --file, and those that describe a program.
 type clientFlags struct {
 	manager      string
+	managers     []string // the names in --manager, if the command takes a list; manager is then the first of them
 	file         string
 	program      config.Program
 	programFlags []string // the names of the program's flags
@@ -25,14 +26,25 @@ type clientFlags struct {
 	optional bool
 }
 
-// add defines the flags. The default client is the catalogue's first.
+// add defines the flags of a command that tests one client.
 func (f *clientFlags) add(cmd *cobra.Command, c Catalogue) {
-	defaultName := ""
-	if len(c.Candidates) > 0 {
-		defaultName = c.Candidates[0].Name
-	}
+	defaultName := c.defaultNames()[0]
 	cmd.Flags().StringVar(&f.manager, "manager", defaultName,
 		"test the Go manager with this `name`, see list --managers (default: "+defaultName+", if there is no program)")
+	f.addProgram(cmd)
+}
+
+// addList defines the flags of a command that can test several Go managers; see [testbedFlags.chooseClients].
+func (f *clientFlags) addList(cmd *cobra.Command, c Catalogue) {
+	defaults := c.defaultNames()
+	f.manager = defaults[0]
+	usage := "the `names` of the Go managers to test, see list --managers (default: " + strings.Join(defaults, ", ") +
+		", if there is no program)"
+	cmd.Flags().Func("manager", usage, func(list string) error {
+		f.managers = append(f.managers, strings.Split(list, ",")...)
+		f.manager = f.managers[0]
+		return nil
+	})
 	f.addProgram(cmd)
 }
 
@@ -63,10 +75,7 @@ func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 	}
 
 	announceProject(cmd.ErrOrStderr(), client.Program)
-	if cmd.Name() == "soak" {
-		err = f.announceSoak(cmd, client)
-	}
-	return client, err
+	return client, nil
 }
 
 func (f *clientFlags) client(cmd *cobra.Command) (runner.Client, error) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,9 +18,18 @@ type gateSummary struct {
 	baseline string   // a description of the baseline; empty without --against
 	notes    []string // caveats about the comparison
 	counts   string
-	// startsOnce is set if the candidate has StartsOnce. No run then judges the manager's Close, and the summary points that out.
-	startsOnce bool
-	details    func(markdown io.Writer) // the rest of the job summary; nil if the runs have not begun
+	// startsOnce names the candidates that have StartsOnce. No run judges their Close, and the summary points that out.
+	startsOnce []string
+	details    []func(markdown io.Writer) // the rest of the job summary
+}
+
+// add adds the results of one candidate. counts is the text of [problems.GateCounts].
+func (g *gateSummary) add(label candidateLabel, counts string, details func(markdown io.Writer)) {
+	if label.inResults != "" {
+		counts = ". " + label.prefix() + strings.TrimLeft(counts, ".: ")
+	}
+	g.counts += counts
+	g.details = append(g.details, details)
 }
 
 var gateOutcomes = map[int]string{exitPassed: "passed", exitFailed: "FAILED", exitUsage: "could not run", exitNotJudged: "is undecided"}
@@ -39,16 +49,17 @@ func (g *gateSummary) printVerdict(cmd *cobra.Command, code int) {
 	if code == exitNotJudged && cmd.Context().Err() != nil {
 		verdict += " It was interrupted."
 	}
-	if code == exitPassed && g.startsOnce {
-		verdict += " Close was not judged, since the candidate has StartsOnce."
+	if code == exitPassed && len(g.startsOnce) > 0 {
+		verdict += " Close was not judged for " + strings.Join(g.startsOnce, ", ") + ", because of StartsOnce."
 	}
 	summary := func(markdown io.Writer) {
 		fmt.Fprintf(markdown, "## %s\n\n", format.EscapeInline(verdict))
 		for _, note := range g.notes {
 			fmt.Fprintf(markdown, "Note: %s\n\n", format.EscapeInline(note))
 		}
-		if g.details != nil {
-			g.details(markdown)
+		for _, details := range g.details {
+			details(markdown)
+			fmt.Fprintln(markdown)
 		}
 	}
 

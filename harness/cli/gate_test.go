@@ -188,6 +188,6 @@ func TestGreenGateSaysThatCloseWasNotJudged(t *testing.T) {
 		c.Candidates[0].StartsOnce = startsOnce
 		var out strings.Builder
 		require.Zero(t, Execute(t.Context(), c, strings.Fields("run calm --against old"), &out, &out), out.String())
-		require.Equal(t, startsOnce, strings.HasSuffix(out.String(), "Close was not judged, since the candidate has StartsOnce.\n"))
+		require.Equal(t, startsOnce, strings.HasSuffix(out.String(), "Close was not judged for polling, because of StartsOnce.\n"))
 	}
 }

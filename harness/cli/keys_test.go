@@ -43,7 +43,7 @@ func TestWrittenAndOwnedKeysAreLeftOut(t *testing.T) {
 
 func TestResumedProgramNeedsPipeAgain(t *testing.T) {
 	const saved = "--exec x --keys -"
-	var s soakCommand
+	var s clientSoak
 	cmd := &cobra.Command{}
 	s.clientFlags.add(cmd, catalogue())
 	require.ErrorContains(t, s.inheritClient(cmd, saved), "give --keys again")

@@ -61,6 +61,9 @@ func newMatrix(c Catalogue) *cobra.Command {
 			"  matrix --scenario hung-leader-disk,leader-isolated --manager naive",
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := c.refuseInstalledCommand(); err != nil && len(managers) == 0 {
+				return err
+			}
 			if err := m.choose(scenarios, managers); err != nil {
 				return err
 			}
@@ -145,6 +148,7 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 	}, func(out io.Writer) error {
 		m.print(out)
 		appendJobSummary(cmd, m.markdown)
+		b.saver.reportAllSkipped(m.results())
 		return m.outcome()
 	})
 }
@@ -196,13 +200,17 @@ func (c *matrixCell) MarshalJSON() ([]byte, error) {
 // outcome returns the errors that determine the exit code, or nil.
 func (m *matrix) outcome() error {
 	wrong := mapSlice(m.violations(), func(text string) error { return finding{errFailed, "matrix", text} })
-	var results []*harness.Result
+	return errors.Join(append(wrong, resultsError(m.unjudged), incompleteIfUntested(m.results(), ""))...)
+}
+
+// results returns the result of each cell that has one.
+func (m *matrix) results() (results []*harness.Result) {
 	for _, cell := range slices.Concat(m.cells...) {
 		if cell != nil {
 			results = append(results, cell.Result)
 		}
 	}
-	return errors.Join(append(wrong, resultsError(m.unjudged), incompleteIfUntested(results))...)
+	return results
 }
 
 // violations returns a message for each manager that did not fail or pass as expected. With --strict, it adds one for each scenario that

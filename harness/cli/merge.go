@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -26,7 +27,7 @@ func newMerge(c Catalogue) *cobra.Command {
 		Use:   "merge DIR...",
 		Short: "Combine the results of a soak, or of its shards, into one summary",
 		Long: "Summarize the results of a soak, or of its shards: each problem with its evidence and the command that repeats " +
-			"it, the new ones first.\n\n" +
+			"it, the new ones first. A soak of several managers gets a summary and a plot for each.\n\n" +
 			knownHelp +
 			"Exit status: 0 if no failure is new; 1 if one is; 2 on a usage error; 3 if more runs were not judged than --unjudged " +
 			"allows, there are no runs, a shard is missing or unfinished, or the results are cut off or cannot be read.",
@@ -48,29 +49,39 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	if !cmd.Flags().Changed("known") {
 		announceIgnoredFile(cmd, "merge takes known failures only from --known")
 	}
-	if err := f.readKnown(cmd, c); err != nil {
+	if f.knownLines, err = readKnownLines(f.known); err != nil {
 		return err
 	}
+	defer saveMemory()()
+	groups := groupByManager(dirs)
+	var results []soakResult
+	for _, group := range groups {
+		summary, notes, err := soak.Merge(group...)
+		if err != nil {
+			return wrapSoakError(err)
+		}
+		label := c.label(summary.Manager, len(groups))
+		for _, note := range notes {
+			fmt.Fprintln(cmd.ErrOrStderr(), label.prefix()+note)
+		}
+		results = append(results, soakResult{Summary: summary, label: label, incomplete: checkComplete(summary)})
+	}
+	c.warnUnknownNames(cmd.ErrOrStderr(), f.knownLines, mapSlice(results, func(r soakResult) string { return r.Manager })...)
+	dirs = slices.Concat(groups...)
 	f.gate = c.gate
 	f.gate.baseline = baselinesOf(dirs)
 	f.saveFlags.baseline = f.gate.baseline
-	defer saveMemory()()
-	summary, notes, err := soak.Merge(dirs...)
-	if err != nil {
-		return wrapSoakError(err)
-	}
-	for _, note := range notes {
-		fmt.Fprintln(cmd.ErrOrStderr(), note)
-	}
 
 	files := newOutputs(cmd)
 	for _, dir := range dirs {
 		files.inputs = append(files.inputs, soak.Files(dir)...)
 	}
 	defer files.close(&err)
-	plotOut, err := files.openPlot(f.plot)
-	if err != nil {
-		return err
+	plots := make([]plotFile, len(results))
+	for i, r := range results {
+		if plots[i], err = files.openPlot(f.plotName(r.label)); err != nil {
+			return err
+		}
 	}
 	to, out, err := files.openJSON(cmd, f.json)
 	if err != nil {
@@ -82,15 +93,48 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	}
 	defer saver.close(&err)
 
-	incomplete := checkComplete(summary)
-	outcomeErr := f.report(cmd, summary, incomplete, to, out)
-	f.save(saver, summary, incomplete)
-	drawn := *summary
-	if !f.verbose {
-		drawn.Bounds = nil
+	errs := []error{f.report(cmd, results, to, out)}
+	f.save(saver, results)
+	for i, r := range results {
+		drawn := *r.Summary
+		if !f.verbose {
+			drawn.Bounds = nil
+		}
+		errs = append(errs, plots[i].draw(func(to io.Writer, format string) error { return chart.Soak(to, format, &drawn) }))
 	}
-	drawing := func(to io.Writer, format string) error { return chart.Soak(to, format, &drawn) }
-	return errors.Join(outcomeErr, incomplete, plotOut.draw(drawing))
+	return errors.Join(errs...)
+}
+
+// plotName returns the file for the plot of one manager. If there are several, night.svg becomes night-NAME.svg.
+func (f *mergeFlags) plotName(label candidateLabel) string {
+	if f.plot == "" || label.inResults == "" {
+		return f.plot
+	}
+	extension := filepath.Ext(f.plot)
+	return strings.TrimSuffix(f.plot, extension) + "-" + fileNameOf(label.inResults) + extension
+}
+
+// groupByManager returns the directories of each manager. For a soak of several managers, these are the subdirectories that the soak must
+// have, whether or not they exist. The soaks of single managers form one group, since they are meant to be shards of one soak.
+func groupByManager(dirs []string) [][]string {
+	var names []string
+	groups := map[string][]string{}
+	add := func(name, dir string) {
+		if groups[name] == nil {
+			names = append(names, name)
+		}
+		groups[name] = append(groups[name], dir)
+	}
+	for _, dir := range dirs {
+		managers := soak.ManagersIn(dir)
+		for _, name := range managers {
+			add(name, filepath.Join(dir, fileNameOf(name)))
+		}
+		if managers == nil {
+			add("", dir)
+		}
+	}
+	return mapSlice(names, func(name string) []string { return groups[name] })
 }
 
 // baselinesOf describes the baselines that the soaks in dirs were compared with. It returns "" if none of them used --against.

@@ -35,7 +35,8 @@ func newReplay(c Catalogue) *cobra.Command {
 			return p.run(cmd)
 		},
 	}
-	a.add(replay, c)
+	a.clientFlags.add(replay, c)
+	a.add(replay)
 	return replay
 }
 

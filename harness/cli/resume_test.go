@@ -51,7 +51,7 @@ func TestInterruptedSoakAdvisesItsWholeCommand(t *testing.T) {
 }
 
 func TestResumeCommandKeepsTheBaselineCommit(t *testing.T) {
-	s := soakCommand{against: "main", baseline: &gate.Build{Commit: "0123abcd"}}
+	s := clientSoak{against: "main", baseline: &gate.Build{Commit: "0123abcd"}}
 	command := s.resumeCommand(newSoak(catalogue()), []string{"soak", "--against=main"})
 	require.True(t, strings.HasSuffix(command, " soak --against 0123abcd --resume"), command)
 }

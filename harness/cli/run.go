@@ -57,7 +57,11 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p, err := a.plan(c, client, tasks, c.scenarioNames())
+			clients, err := a.chooseClients(c, client)
+			if err != nil {
+				return err
+			}
+			p, err := a.plan(c, clients, tasks, c.scenarioNames())
 			if err != nil {
 				return err
 			}
@@ -65,12 +69,15 @@ func newRun(c Catalogue) *cobra.Command {
 			p.repeats = !a.seeds.given
 			p.wholeCatalogue = len(names) == 0 && client.Program == nil
 			p.builtIn = client.Program == nil && isBuiltInCommand()
-			a.clientFlags.announceFallback(cmd, client)
+			if err := a.clientFlags.announceFallback(cmd, c, clients...); err != nil {
+				return err
+			}
 			warnAboutProgram(cmd, client, c.clustersOf(tasks)...)
 			return p.run(cmd)
 		},
 	}
-	a.add(run, c)
+	a.clientFlags.addList(run, c)
+	a.add(run)
 	run.Flags().BoolVar(&a.first, "first", false, "stop at the first new failure")
 	run.Flags().Func("trials", "the `number` of trials that request-faults may run, or all (default: 40 for a program, else all)",
 		func(text string) (err error) {

@@ -274,7 +274,7 @@ func TestKnownFileAcceptsTableVerdicts(t *testing.T) {
 	known := filepath.Join(t.TempDir(), "known.txt")
 	for _, name := range runstate.Requirements {
 		require.NoError(t, os.WriteFile(known, []byte("hung-leader-disk: "+name+", freshness by 10.8s, honesty\n"), 0o600))
-		read, err := readKnownFailures(known, nil)
+		read, err := readKnownFailures(known, nil, nil)
 		require.NoError(t, err)
 		require.Equal(t, "[hung-leader-disk: "+name+" hung-leader-disk: freshness hung-leader-disk: honesty]", fmt.Sprint(read))
 	}

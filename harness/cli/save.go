@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
+	"github.com/stormwatch/stormwatch/internal/batch"
 )
 
 // saveFlags name the files that runs are saved to: an HTML page, JSON for a later report, and JUnit XML.
@@ -59,7 +60,6 @@ type saver struct {
 	cases    junit.Report
 	summary  string // the HTML report's summary line; empty for the default
 	count    int
-	last     struct{ Manager, Engine string } // of the run that was saved last
 	pageRuns page.Collector
 	writeErr error // the first error from writing the --record file
 }
@@ -135,8 +135,6 @@ func (s *saver) add(run report.Run) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
-	s.last.Manager = run.Manager
-	s.last.Engine = run.Engine
 	if s.runs != nil && s.writeErr == nil {
 		s.writeErr = report.Write(s.runs, run)
 	}
@@ -148,13 +146,18 @@ func (s *saver) add(run report.Run) {
 	}
 }
 
-// addError adds a test case with an error to the JUnit XML, for a reason why the command as a whole is not judged.
-func (s *saver) addError(caseName string, why error) {
-	if s != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.cases.AddAs(caseName, report.Run{Manager: s.last.Manager, Engine: s.last.Engine, Outcome: record.NotJudged, Cause: why.Error()})
+// reportAllSkipped adds a test case with an error to the JUnit XML if all of the results were skipped.
+func (s *saver) reportAllSkipped(results []*harness.Result) {
+	err := batch.AllSkipped(results)
+	if s == nil || err == nil {
+		return
 	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := results[len(results)-1]
+	untested := report.Run{Manager: last.Manager, Engine: last.Engine, Outcome: record.NotJudged, Cause: err.Error()}
+	s.cases.AddAs("the runs tested the client", untested)
 }
 
 // replace overrides the contents of the HTML report and the JUnit XML. pageRuns receives the runs saved so far, and returns those that the

@@ -39,7 +39,7 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 	}
 
 	tasks := []run{{Spec: runner.Spec{Scenario: runner.ScenarioRef{Name: name}}}}
-	p, err := f.plan(c, client, tasks, nil)
+	p, err := f.plan(c, []runner.Client{client}, tasks, nil)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,9 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 		return fmt.Errorf("each trial of %s is minimal, so there is nothing to shrink; this prints those that fail: %s", name, again)
 	}
 
-	f.clientFlags.announceFallback(cmd, client)
+	if err := f.clientFlags.announceFallback(cmd, c, client); err != nil {
+		return err
+	}
 	if client.HasFile() && !cmd.Flags().Changed("file") {
 		announceCommands(cmd.ErrOrStderr(), client.Program)
 	}

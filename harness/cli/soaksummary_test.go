@@ -112,7 +112,7 @@ func TestSoakFailsOnlyForNewProblems(t *testing.T) {
 }
 
 func TestSoakFirstSkipsKnownProblems(t *testing.T) {
-	s := soakCommand{first: true, engine: virtualEngine, summaryFlags: summaryFlags{knownLines: []string{"stale-watch"}}}
+	s := clientSoak{first: true, engine: virtualEngine, summaryFlags: summaryFlags{knownLines: []string{"stale-watch"}}}
 	require.False(t, s.config().Enough(unshrunkRun(1, "stale-watch")))
 	require.True(t, s.config().Enough(unshrunkRun(1, "no-keepalive")))
 }

@@ -181,7 +181,7 @@ func TestSoakHoldsWritesOfEveryLockHolder(t *testing.T) {
 		client, err := runner.ParseClient("--exec true " + flags)
 		require.NoError(t, err)
 
-		s := soakCommand{testbed: testbed{client: client}}
+		s := clientSoak{testbed: testbed{client: client}}
 		require.NoError(t, s.resolve(catalogue()))
 		require.Equal(t, want, slices.Contains(s.space().Faults, "HoldWrite"), flags)
 	}

@@ -46,7 +46,8 @@ func newTry(c Catalogue) *cobra.Command {
 			return p.run(cmd)
 		},
 	}
-	a.add(try, c)
+	a.clientFlags.add(try, c)
+	a.add(try)
 	try.Flags().BoolVar(&onlyWhole, "whole", false, "do not rerun each fault alone, as for the baseline of --against")
 	return try
 }
@@ -88,7 +89,7 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 		client = saved
 	}
 	rf.applySchedule(cmd, s)
-	p, err := rf.plan(c, client, []run{t}, nil)
+	p, err := rf.plan(c, []runner.Client{client}, []run{t}, nil)
 	if err != nil {
 		return nil, s, err
 	}
@@ -106,7 +107,9 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 			announceCommands(out, client.Program)
 		}
 	default:
-		rf.clientFlags.announceFallback(cmd, client)
+		if err := rf.clientFlags.announceFallback(cmd, c, client); err != nil {
+			return nil, s, err
+		}
 	}
 	warnIgnoredLengths(cmd.ErrOrStderr(), s)
 	warnAboutProgram(cmd, client, c.clustersOf(p.tasks)...)

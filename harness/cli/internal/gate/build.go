@@ -30,15 +30,16 @@ import (
 	"github.com/stormwatch/stormwatch/internal/workspace"
 )
 
-// Build is the baseline: the older build that runs are compared with. Its methods are safe for concurrent use.
+// Build is the baseline of one manager: the older build that its runs are compared with. Its methods are safe for concurrent use.
 type Build struct {
 	// Name is the program's name as the user typed it, or the short hash of a commit. Path is the absolute path of the binary. Commit is
 	// the full hash, or empty if the user named a program.
 	Name, Path, Commit string
-	// Notes are caveats about the comparison, which Open has already printed.
-	Notes []string
 
-	lists     map[string][]entry
+	// notes are caveats about the comparison, which Open prints and returns.
+	notes []string
+	lists map[string][]entry
+	// workloads are the manager's workloads in the baseline. It is empty if the baseline lacks the manager.
 	workloads []string
 	// mismatch describes how the baseline's version of Stormwatch differs from the current one. It is empty if no difference was found.
 	mismatch string
@@ -94,40 +95,67 @@ type Self struct {
 	Version string
 	// Scenarios, Problems and Faults are the names that this build's list command prints.
 	Scenarios, Problems, Faults []string
-	// Manager is the name of the manager under test. Workloads are the names of the workloads that may run, and Timing is its timing.
-	Manager   string
-	Workloads []string
-	Timing    Timing
+	// Managers are the managers under test.
+	Managers []Manager
 	// Replays is set if every run uses a replay build. MayReplay is set if compiling a replay build is allowed.
 	Replays, MayReplay bool
+}
+
+// Manager describes a manager of the current build. Workloads are the names of the workloads that may run.
+type Manager struct {
+	Name      string
+	Workloads []string
+	Timing    Timing
 }
 
 // listTimeout is how long a build may take to print its version and its lists.
 const listTimeout = 30 * time.Second
 
-// Open finds or compiles the baseline, checks that it has the manager under test, and prints how it differs from the current build. name is
-// a git revision or the path of a program. All errors are usage errors.
-func Open(ctx context.Context, name string, self Self, out io.Writer) (*Build, error) {
+// Open finds or compiles the baseline, and prints how it differs from the current build. name is a git revision or the path of a program.
+// Open returns a Build for each manager under test, by name, and the notes that it has printed. All errors are usage errors.
+//
+// The baseline may lack some of the managers, since a change may add one. All problems of such a manager are new. A baseline that lacks
+// all of them is an error, because it is probably the wrong program.
+func Open(ctx context.Context, name string, self Self, out io.Writer) (builds map[string]*Build, notes []string, err error) {
 	if err := workspace.CheckGate(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	b, err := openRevisionOrProgram(ctx, name, self, out)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	if !slices.ContainsFunc(self.Managers, func(m Manager) bool { return b.has("managers", m.Name) }) {
+		oldNames := rank.Names(b.lists["managers"], func(e entry) string { return e.Name })
+		return nil, nil, fmt.Errorf("it has no manager %s, only %s", self.Managers[0].Name, oldNames)
 	}
 
-	managers := b.lists["managers"]
-	i := slices.IndexFunc(managers, func(e entry) bool { return e.Name == self.Manager })
-	if i < 0 {
-		return nil, fmt.Errorf("it has no manager %s, only %s", self.Manager, rank.Names(managers, func(e entry) string { return e.Name }))
+	builds = map[string]*Build{}
+	for _, m := range self.Managers {
+		old, isFound := b.manager(m.Name)
+		switch {
+		case !isFound:
+			b.note(out, fmt.Sprintf("the old build has no manager %s, so all its problems count as new", m.Name))
+		case old.Timing != m.Timing:
+			b.note(out, fmt.Sprintf("the builds declare different timings for %s, so their limits and the lengths of their faults "+
+				"differ: the old build has %s, and this one %s", m.Name, old.Timing, m.Timing))
+		}
+		// A Build remembers the keys, the watches and the problems of its manager, so managers cannot share one.
+		builds[m.Name] = &Build{
+			Name: b.Name, Path: b.Path, Commit: b.Commit, lists: b.lists, workloads: old.Workloads, mismatch: b.mismatch,
+			usesTodaysAdapter: b.usesTodaysAdapter, mayReplay: b.mayReplay,
+		}
 	}
-	b.workloads = managers[i].Workloads
+	return builds, b.notes, nil
+}
 
-	if old := managers[i].Timing; old != self.Timing {
-		b.note(out, fmt.Sprintf("the builds declare different timings, so their limits and the lengths of their faults differ: "+
-			"the old build has %s, and this one %s", old, self.Timing))
+// manager returns the baseline's description of a manager.
+func (b *Build) manager(name string) (_ entry, isFound bool) {
+	for _, e := range b.lists["managers"] {
+		if e.Name == name {
+			return e, true
+		}
 	}
-	return b, nil
+	return entry{}, false
 }
 
 func openRevisionOrProgram(ctx context.Context, name string, self Self, out io.Writer) (*Build, error) {
@@ -174,7 +202,7 @@ func openProgram(ctx context.Context, name string, self Self, out io.Writer) (*B
 
 // note prints a caveat, and keeps it for the GitHub job summary.
 func (b *Build) note(out io.Writer, text string) {
-	b.Notes = append(b.Notes, text)
+	b.notes = append(b.notes, text)
 	fmt.Fprintln(out, "note:", text)
 }
 

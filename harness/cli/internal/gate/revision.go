@@ -59,17 +59,18 @@ func (b *Build) prepare(ctx context.Context, self Self, out io.Writer) (notes []
 	return notes, nil
 }
 
-// missingFromAdapter returns a phrase that names the manager under test, or one of its workloads, if the baseline lacks it. Otherwise it
+// missingFromAdapter returns a phrase that names a manager under test, or one of its workloads, if the baseline lacks it. Otherwise it
 // returns "".
 func (b *Build) missingFromAdapter(self Self) string {
-	managers := b.lists["managers"]
-	i := slices.IndexFunc(managers, func(e entry) bool { return e.Name == self.Manager })
-	if i < 0 {
-		return "the manager " + self.Manager
-	}
-	for _, workload := range self.Workloads {
-		if !slices.Contains(managers[i].Workloads, workload) {
-			return "the workload " + workload
+	for _, m := range self.Managers {
+		old, isFound := b.manager(m.Name)
+		if !isFound {
+			return "the manager " + m.Name
+		}
+		for _, workload := range m.Workloads {
+			if !slices.Contains(old.Workloads, workload) {
+				return "the workload " + workload
+			}
 		}
 	}
 	return ""

@@ -19,7 +19,7 @@ import (
 const graceTime = 2 * time.Second
 
 // run runs a subject once in the baseline, and again in a replay build of it if the virtual clock gets stuck. The run is skipped if the
-// baseline lacks the subject's workload, scenario or faults.
+// baseline lacks the subject's manager, workload, scenario or faults.
 func (b *Build) run(ctx context.Context, s Subject) (sample, error) {
 	if missing := b.lacks(s.Spec); missing != "" {
 		return sample{Outcome: record.Skipped, Cause: "it lacks " + missing}, nil
@@ -68,8 +68,12 @@ func runProgram(ctx context.Context, path string, s Subject) (sample, error) {
 	return runs[0], nil
 }
 
-// lacks returns a phrase that names the spec's workload, scenario or fault that the baseline does not have, or "" if nothing is missing.
+// lacks returns a phrase that names the spec's manager, workload, scenario or fault that the baseline does not have, or "" if nothing is
+// missing.
 func (b *Build) lacks(spec runner.Spec) string {
+	if len(b.workloads) == 0 {
+		return "this manager"
+	}
 	if !slices.Contains(b.workloads, spec.Workload) {
 		return "the workload " + spec.Workload
 	}

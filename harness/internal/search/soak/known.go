@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,7 +24,7 @@ func (s *Summary) Compare(lines []string) {
 			cases = append(cases, g.firstCase())
 		}
 	}
-	accepted := s.applyEntries(rank.ParseKnown(lines), cases)
+	accepted := s.applyEntries(rank.ParseKnown(lines).For(s.Manager), cases)
 	shrunk, shrunkKnown := map[problem]bool{}, map[problem]bool{}
 	for i, c := range cases {
 		if p := c.failure.problem(); c.isShrunk() {
@@ -94,11 +95,16 @@ func (s *Summary) applyEntries(entries []rank.KnownEntry, cases []failureCase) (
 		for i, c := range cases {
 			v := c.failure.verdict()
 			if e.Accepts(rank.Failure{Verdict: v, Cause: c.group.Kind}) {
-				accepted[i], problems[rank.NarrowestEntry(v).String()] = true, true
+				narrowest := rank.NarrowestEntry(v)
+				narrowest.Candidate = cmp.Or(e.Candidate, s.Candidate)
+				accepted[i] = true
+				problems[narrowest.String()] = true
 			}
 		}
+		// If there are several candidates, another one may need a line that names none.
+		mayApplyElsewhere := e.IsOfScenario() || e.Candidate == "" && s.Candidate != ""
 		switch {
-		case len(problems) == 0 && !e.IsOfScenario():
+		case len(problems) == 0 && !mayApplyElsewhere:
 			s.Gone = append(s.Gone, e.String())
 		case len(problems) > 1:
 			s.Replacements[e.String()] = slices.Sorted(maps.Keys(problems))
@@ -129,7 +135,7 @@ func (s *Summary) knownAdvice() (all []advice) {
 	for _, r := range s.Results() {
 		for _, v := range r.Verdicts {
 			if !v.Known {
-				lines = append(lines, rank.NarrowestEntry(v).String())
+				lines = append(lines, rank.CandidatePrefix(s.Candidate)+rank.NarrowestEntry(v).String())
 			}
 		}
 	}

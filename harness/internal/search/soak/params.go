@@ -28,6 +28,9 @@ type Params struct {
 	Manager  string `json:"manager"`
 	Workload string `json:"workload,omitempty"`
 	Shard    Shard  `json:"shard"`
+	// Managers lists all managers of a soak that tests several. Each of them has a subdirectory with its own parameters and results, so
+	// this list shows whether a subdirectory is missing.
+	Managers []string `json:"managers,omitempty"`
 	// Program is the name of the manager if that is an external program, which Manager describes by its flags. It is empty for a built-in
 	// manager.
 	Program string `json:"program,omitempty"`
@@ -166,6 +169,17 @@ func Files(dir string) []string {
 func ReadParams(dir string) (Params, error) {
 	saved, err := readSaved(dir)
 	return saved.Params, err
+}
+
+// ManagersIn returns the managers of the soak in a directory if that soak tests several, and otherwise nil.
+func ManagersIn(dir string) []string {
+	entries, _ := os.ReadDir(dir) // a directory that cannot be read has no soak
+	for _, e := range entries {
+		if p, _ := ReadParams(filepath.Join(dir, e.Name())); len(p.Managers) > 0 {
+			return p.Managers
+		}
+	}
+	return nil
 }
 
 func readSaved(dir string) (savedParams, error) {

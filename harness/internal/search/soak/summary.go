@@ -25,8 +25,8 @@ type Summary struct {
 	// Diagnoses groups the failures by key and diagnosis, and leaves out failures without a diagnosis. For a failure that was not shrunk,
 	// the key is the name of its check.
 	Diagnoses []Group `json:"diagnoses"`
-	// Gone lists the lines of the known-failures file that matched no failure, except those that apply only to a scenario. Gone,
-	// NewFailures and Replacements are nil until [Summary.Compare] is called.
+	// Gone lists the lines of the known-failures file that matched no failure, except those that a scenario or another candidate may need.
+	// Gone, NewFailures and Replacements are nil until [Summary.Compare] is called.
 	Gone []string `json:"gone"`
 	// NewFailures groups the failures that are not known, by key and diagnosis. A failure that was not shrunk is left out if a failure with
 	// the same check and problem was shrunk.
@@ -46,6 +46,8 @@ type Summary struct {
 	Unfinished []string `json:"-"`
 	// CutOff lists the directories whose soak has ended, but whose results file lacks some of its runs.
 	CutOff []string `json:"-"`
+	// Candidate is the name with which the proposed lines for the known-failures file begin. It is empty if they need no name.
+	Candidate string `json:"-"`
 
 	results []*harness.Result // sorted by seed; their failed verdicts are in cases
 	cases   []failureCase     // sorted by seed
