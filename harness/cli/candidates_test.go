@@ -145,11 +145,11 @@ func TestGateComparesEachCandidateSeparately(t *testing.T) {
 	// In the baseline, only polling has the problem that watching has now.
 	writeOldBuild(t, `case "$*" in *polling*) `+oldFails(`"oracle":"freshness","diagnosis":"stale-watch"`)+";; esac; "+oldPasses)
 
-	code, output, last := onTerminal(t.Context(), "run hung-leader --against old")
+	code, output, _ := onTerminal(t.Context(), "run hung-leader --against old")
 
 	require.Equal(t, exitFailed, code, output)
 	require.Regexp(t, `(?s)\[polling\]\n\s*fixed: stale-watch \(hung-leader\).*\[watching\]\n.*watching has 1 problem`, output)
-	require.Contains(t, last, ". [polling] 1 of 1 scenario passed. [watching] 1 new problem, 0 old. 0 of 1 scenario passed")
+	require.Regexp(t, `\n\[polling\] 1 of 1 scenario passed.\n\[watching\] 1 new problem, 0 old. .*\nThe gate FAILED .*\n$`, output)
 }
 
 func TestProblemsOfAnAddedCandidateAreNew(t *testing.T) {

@@ -18,6 +18,8 @@ type gateSummary struct {
 	baseline string   // a description of the baseline; empty without --against
 	notes    []string // caveats about the comparison
 	counts   string
+	// candidateLines replaces counts if there are several candidates. It has a line with the counts of each.
+	candidateLines string
 	// startsOnce names the candidates that have StartsOnce. No run judges their Close, and the summary points that out.
 	startsOnce []string
 	details    []func(markdown io.Writer) // the rest of the job summary
@@ -25,10 +27,11 @@ type gateSummary struct {
 
 // add adds the results of one candidate. counts is the text of [problems.GateCounts].
 func (g *gateSummary) add(label candidateLabel, counts string, details func(markdown io.Writer)) {
-	if label.inResults != "" {
-		counts = ". " + label.prefix() + strings.TrimLeft(counts, ".: ")
+	if label.inResults == "" {
+		g.counts = counts
+	} else {
+		g.candidateLines += label.prefix() + strings.TrimLeft(counts, ".: ") + ".\n"
 	}
-	g.counts += counts
 	g.details = append(g.details, details)
 }
 
@@ -72,7 +75,7 @@ func (g *gateSummary) printVerdict(cmd *cobra.Command, code int) {
 	} else {
 		appendJobSummary(cmd, summary)
 	}
-	if _, err := fmt.Fprintf(out, "\n%s\n", verdict); err != nil {
+	if _, err := fmt.Fprintf(out, "\n%s%s\n", g.candidateLines, verdict); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), verdict)
 	}
 }
