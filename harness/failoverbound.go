@@ -14,19 +14,25 @@ import (
 // it is used, which costs two more timeouts. The attempt that finally succeeds gets 2 s.
 const keepaliveRecovery = bound.PingTime + 3*bound.PingTimeout + 2*time.Second
 
-// failoverBoundFor returns the failover bound to record for the fault. A limit set by the user takes precedence. Otherwise the plan's bound
-// applies, unless the manager can detect the fault only through gRPC's keepalive. In that case the bound is raised to the time that a
-// keepalive needs.
-func (w *World) failoverBoundFor(f Fault, plan Plan) record.FailoverBound {
+// failoverBoundFor returns the failover bound to record for the fault. A limit set by the user takes precedence, and replaced is then the
+// bound that would apply without that limit. Otherwise replaced is nil.
+func (w *World) failoverBoundFor(f Fault, plan Plan) (_ record.FailoverBound, replaced *record.FailoverBound) {
 	fault := f.Name()
 	if step, ok := f.(interface{ StepOf() string }); ok && w.candidate.Within.Of[step.StepOf()] > 0 {
 		fault = step.StepOf()
 	}
 
+	derived := w.derivedBoundFor(plan)
 	if within, hasUserLimit := w.candidate.Within.forFault(fault); hasUserLimit {
-		return record.FailoverBound{Name: record.UserLimit, Recovery: within, Lasting: plan.Bound.Lasting}
+		return record.FailoverBound{Name: record.UserLimit, Recovery: within, Lasting: plan.Bound.Lasting}, &derived
 	}
-	b := w.Bounds()
+	return derived, nil
+}
+
+// derivedBoundFor returns the plan's bound, unless the manager can detect the fault only through gRPC's keepalive. In that case the bound
+// is raised to the time that a keepalive needs.
+func (w *World) derivedBoundFor(plan Plan) record.FailoverBound {
+	b := disruption.WithoutUserLimit(w.Timing())
 	// Use the timing that the user declared. b.Timing may also have a poll interval that the harness inferred from the traffic, but a
 	// manager that polls some keys may depend on a watch for others.
 	own := w.candidate.timing(b.Timing)

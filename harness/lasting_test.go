@@ -148,7 +148,27 @@ func TestStallingIsNotJudgedInRealTime(t *testing.T) {
 func TestLimitAllowsShorterStalls(t *testing.T) {
 	r := stallCase{stalls: limpsUntil(time.Hour), within: harness.Limits{Any: 10 * time.Second}}.run(t)
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Less(t, r.Recovery, r.Bound)
+	require.Negative(t, r.Recovery, "it has not recovered, whatever the limit")
+	require.Equal(t, 10*time.Second, r.Bound)
+}
+
+// The view stalls for 4 s at a time, so a limit of 5 s allows its stalls, and a limit of 1 s does not.
+func TestLimitChangesNoMeasurement(t *testing.T) {
+	for name, stalls := range map[string]func(time.Duration) bool{
+		"stalls that never end":      limpsUntil(time.Hour),
+		"stalls that end after 18 s": limpsUntil(18 * time.Second),
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := bench.Of(stallCase{stalls: stalls, body: measure}.run(t))
+			for limit, isMet := range map[time.Duration]bool{time.Second: false, 5 * time.Second: true} {
+				got := bench.Of(stallCase{stalls: stalls, body: measure, within: harness.Limits{Any: limit}}.run(t))
+				require.Equal(t, limit, got.Bound)
+				require.Equal(t, isMet, got.Tolerated)
+				require.Equal(t, []time.Duration{want.Took, want.Stale, want.Length, want.Stalled},
+					[]time.Duration{got.Took, got.Stale, got.Length, got.Stalled})
+			}
+		})
+	}
 }
 
 func TestShortFaultDuringStallsIsNoted(t *testing.T) {

@@ -140,13 +140,13 @@ func TestLimitCountsFromEndOfOutage(t *testing.T) {
 		outage.RequireRecovery(alpha)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Equal(t, limit, r.Bound)
-	require.Less(t, r.Recovery, limit)
+	require.InDelta(t, 2*limit, r.Recovery, float64(time.Second), "it includes the outage, as it does without a limit")
+	require.InDelta(t, 3*limit, r.Bound, float64(time.Second))
 
 	statistics := r.Record.Recoveries()
 	require.Len(t, statistics, 1)
 	require.True(t, statistics[0].Healed)
-	require.Equal(t, r.Recovery, statistics[0].Took)
+	require.Less(t, statistics[0].Took, time.Second)
 	require.Equal(t, limit, statistics[0].Allowed)
 }
 
@@ -169,7 +169,7 @@ func TestOverlappingFaultKeepsBound(t *testing.T) {
 			reset.RequireRecovery(alpha)
 		})
 		require.Equal(t, want, r.Outcome, r.String())
-		require.Greater(t, r.Recovery, delay, "no update can arrive sooner")
+		require.Negative(t, r.Recovery, "each update is late, so the view never recovers")
 		if want == record.Failed {
 			require.Equal(t, limit, r.Bound)
 		}

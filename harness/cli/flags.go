@@ -36,8 +36,8 @@ func (w *withinFlag) args() (list []string) {
 }
 
 func (w *withinFlag) add(f *pflag.FlagSet) {
-	f.Func("within", "your own `limit` on stale data and on recovery: 30s, or HangDisk=30s for one fault; may be repeated "+
-		"(default: derived from the client's timing)", w.Set)
+	f.Func("within", "your own `limit` on stale data, missing keys and takeovers: 30s, or HangDisk=30s for one fault; "+
+		"may be repeated (default: derived from the client's timing)", w.Set)
 }
 
 // seedRange is the value of the flag --seeds: the first and the last seed to search, or one seed.

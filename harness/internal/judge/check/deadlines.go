@@ -68,7 +68,7 @@ func (t *tenure) updateDeadline(w Wait) time.Duration {
 	deadline = min(deadline, t.recoveryDeadline(w)+maxPostponements*t.Bounds().FailoverBound(1))
 	// Wait for at least an election and the default failover bound, even if the user's limit is shorter. Otherwise the scenario could heal
 	// the fault in the middle of the election, which would look like an outage.
-	if t.hasUserLimit() {
+	if t.hasLimitedFault() {
 		deadline = max(deadline, min(t.lastFaultChange(), w.From)+disruption.WithoutUserLimit(t.Timing).FaultEstimate())
 	}
 	return deadline + margin

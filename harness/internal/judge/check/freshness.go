@@ -123,14 +123,14 @@ func (m *manager) noViewReason() string {
 	return ""
 }
 
-// hasUserLimit reports whether the failover bound of any fault in the run was set by the user.
-func (m *manager) hasUserLimit() bool {
+// hasLimitedFault reports whether the failover bound of any fault in the run was set by the user.
+func (m *manager) hasLimitedFault() bool {
 	return slices.ContainsFunc(m.Faults, func(f record.Fault) bool { return f.Bound.Name == record.UserLimit })
 }
 
 // missedUserLimits returns the recoveries that took longer than a limit set by the user.
 func (m *manager) missedUserLimits() []disruption.Recovery {
-	if !m.hasUserLimit() {
+	if !m.hasLimitedFault() {
 		return nil
 	}
 	return slices.DeleteFunc(m.AllRecoveries(""), func(r disruption.Recovery) bool { return !r.Late || r.Bound != record.UserLimit })

@@ -18,7 +18,7 @@ import (
 //     not judged.
 //   - A view that keeps stalling is observed for bound.Bounds.Overtime beyond its limit. A view that never recovers is observed for only
 //     a few seconds beyond its limit if the manager is Go code, and until Overtime after the fault if it is a separate program.
-//   - Stalls that continue beyond the limit do not count towards the recovery time if the user's limit allows a view that stale.
+//   - If the user's limit allows each stall, the view meets that limit without ever recovering, and the wait ends early.
 //
 // A pass may still be luck. Package batch decides when to repeat a run with another seed.
 

@@ -16,6 +16,11 @@ type manager struct {
 	*record.Record
 	all     []*manager // the managers of the run, in the order of their numbers
 	tenures []*tenure
+	// derived returns the same manager under the bounds that would apply if the user had set no limit. Keys and locks are judged on it,
+	// so that a limit cannot loosen their bounds. limited leads back to the manager under the user's limit. Without such a limit, both
+	// are the manager itself.
+	derived func() *manager
+	limited *manager
 }
 
 // newManagers returns all managers of a run, given the first manager's record.
@@ -28,8 +33,21 @@ func newManagers(r *record.Record) []*manager {
 		}
 		all = append(all, m)
 	}
-	for _, m := range all {
+
+	derived := sync.OnceValue(func() []*manager {
+		if !r.HasUserLimit() {
+			return all
+		}
+		unlimited := newManagers(r.WithoutUserLimit())
+		for i, m := range unlimited {
+			m.limited = all[i]
+		}
+		return unlimited
+	})
+	for i, m := range all {
 		m.all = all
+		m.derived = func() *manager { return derived()[i] }
+		m.limited = m
 	}
 	return all
 }

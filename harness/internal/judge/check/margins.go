@@ -27,11 +27,12 @@ func Margins(r *record.Record) []Margin {
 		if one.Late && took < 0 {
 			took = one.Waited
 		}
-		if took >= 0 && !one.NoUpdates && one.IsFeasible() {
+		isMeasured := took >= 0 && !one.NoUpdates && !one.Tolerated
+		if isMeasured && one.IsFeasible() {
 			note("recovery, "+one.Bound, float64(took)/float64(one.Limit))
 		}
 	}
-	if keys := judgeOwnKeys(m); keys.checked {
+	if keys := judgeOwnKeys(m.derived()); keys.checked {
 		note("own keys", keys.closest.ratio())
 	}
 	if r.ManagerClose >= 0 && !r.Scenario.IgnoresClose {

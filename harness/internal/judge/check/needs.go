@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -24,6 +25,10 @@ type needer interface {
 // no view or is a separate program. Waiting longer cannot change the outcome then, so every need expires at once unless it is marked Always
 // or Fixed.
 func Needs(r *record.Record, w Wait) (needs []Need, failed bool) {
+	if w.Measures {
+		r = r.WithoutUserLimit()
+	}
+
 	all := newManagers(r)
 	var needers []Check
 	for _, o := range All() {
@@ -38,7 +43,9 @@ func Needs(r *record.Record, w Wait) (needs []Need, failed bool) {
 	}
 	failed = all[0].isBlackBox() && slices.ContainsFunc(judgeAll(all, needers), func(v record.Verdict) bool {
 		// A failure is final only once the control reads that were in flight have ended, since those may yet reveal an outage.
-		return v.Outcome == record.Failed && v.At+disruption.ControlTimeout(r.Timing) < r.End
+		isFinal := v.At+disruption.ControlTimeout(r.Timing) < r.End
+		// A key or an owner that has only missed the user's limit may never return, so keep waiting for that worse failure.
+		return v.Outcome == record.Failed && isFinal && !rule.IsOverLimit(v.Rule)
 	})
 	for i, n := range needs {
 		if failed && !n.Always && !n.Fixed {

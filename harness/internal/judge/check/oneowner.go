@@ -21,6 +21,7 @@ import (
 //     If an owner only outlasts the expiry of its lease by up to 2 s, the rule has the name steps-down-late.
 //   - A lock that is wanted has an owner again within [bound.Bounds.Takeover], provided that a lease can be held. A lock is wanted once a
 //     leader has owned it, and while a waiter's key exists.
+//   - If the user has set a limit, a lock that is wanted also has a rightful owner again within that limit; see userlimit.go.
 //   - A leader does not give up its lock while its lease has recently been renewed. A manager counts as a leader unless it releases locks
 //     on a healthy cluster, as a worker does after each job.
 //   - A manager does not claim a lock while its view exceeds the staleness limit.
@@ -37,6 +38,8 @@ func (OneOwner) Name() string { return rule.OneOwner }
 // judge compares the claims of all managers with each other and with the keys that existed. It returns one verdict per rule, the
 // longest-lasting first.
 func (o OneOwner) judge(m *manager) []record.Verdict {
+	slow := overLimit(rule.TakeoverOverLimit, m.lockLapses())
+	m = m.derived()
 	all := ownerships(m.all)
 	if len(all) == 0 && m.Lock.Cluster == "" {
 		v := skipped(o, "no manager claims to own anything")
@@ -45,7 +48,7 @@ func (o OneOwner) judge(m *manager) []record.Verdict {
 		}
 		return []record.Verdict{v}
 	}
-	wrong := append(checkVacancy(m.all, all), lateWriteViolations(m.all, all)...)
+	wrong := slices.Concat(checkVacancy(m.all, all), slow, lateWriteViolations(m.all, all))
 	// These programs do not report claims. The harness infers the claims from their work, and knows neither the key of a claim nor why it
 	// ended, so the rules of claimViolations do not apply.
 	if m.Lock.Cluster != "" {
@@ -269,13 +272,14 @@ func (m *manager) stoppedSoonAfterExpiry(key record.Holding, stopped time.Durati
 	wasTaken := slices.ContainsFunc(m.Taken, func(t record.Taken) bool {
 		return t.Cluster == key.Cluster && t.Key == key.Key && between(t.At, key.From, key.To)
 	})
-	hasExpired := slices.ContainsFunc(m.Leases, func(l record.Lease) bool {
-		ttl := cmp.Or(m.DeliveryLog(l.Cluster).LeaseTTL(l.ID), m.Timing.LeaseTTL)
-		return l.Cluster == key.Cluster && l.ID == key.Lease && m.MayHaveExpired(l, ttl, key.To)
-	})
 	wasRemoved := wasTaken || m.hasResigned(key)
-	isGoneByExpiry := key.To >= 0 && hasExpired && !wasRemoved
-	return isGoneByExpiry && stopped-key.To <= bound.LateStepDown
+	return m.mayHaveExpired(key) && !wasRemoved && stopped-key.To <= bound.LateStepDown
+}
+
+// mayHaveExpired reports whether a key is gone, and its lease was old enough to expire by then.
+func (m *manager) mayHaveExpired(key record.Holding) bool {
+	lease, ttl := m.leaseOf(key.Cluster, key.Lease)
+	return key.To >= 0 && lease.ID != 0 && m.MayHaveExpired(lease, ttl, key.To)
 }
 
 // hasResigned reports whether the manager has removed its key itself.
@@ -428,9 +432,10 @@ func (o *ownership) describeWithKey() string {
 	return fmt.Sprintf("%s, whose key was gone at %s on %s/%s", o, record.Stamp(o.key.To), o.Cluster, o.key.Member)
 }
 
-// checkStaleView returns a violation if the manager claimed the lock while its view exceeded the staleness limit.
+// checkStaleView returns a violation if the manager claimed the lock while its view exceeded the staleness limit, which the user may have
+// set.
 func (o *ownership) checkStaleView() []violation {
-	for _, t := range o.owner.tenures {
+	for _, t := range o.owner.limited.tenures {
 		if t.cluster != o.Cluster || t.To <= o.From || t.From >= o.to {
 			continue
 		}

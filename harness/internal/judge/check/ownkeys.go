@@ -20,6 +20,7 @@ import (
 //     key. If a fault deleted the key or prevented the renewal of its lease, the manager is not notified, so it also gets the time until
 //     its next refresh. The clock restarts after the manager's startup, after an outage, and after each period in which it may be
 //     recovering.
+//   - If the user has set a limit, a missing key must also return within that limit; see userlimit.go.
 //   - A key of another client must never be missing.
 //
 // Each key is judged separately. [Leaks] checks that the keys are gone after Close.
@@ -34,6 +35,8 @@ func (o OwnKeys) judge(m *manager) []record.Verdict {
 		return only(skipped(o, "the manager keeps no keys, and other clients have none that it could touch"))
 	}
 
+	slow := byRule(o, m, overLimit(rule.KeyOverLimit, m.keyLapses()))
+	m = m.derived()
 	failures := byRule(o, m, append(m.foreignKeysGone(), m.ownKeysGone()...))
 	for _, finding := range []string{rule.OwnKeyNotWritten, rule.OwnKeyNotBack, ""} {
 		f := judgeAbsences(m, func(s absence) bool { return s.finding == finding && !s.isCleanup })
@@ -49,6 +52,8 @@ func (o OwnKeys) judge(m *manager) []record.Verdict {
 		}
 		failures = append(failures, v)
 	}
+
+	failures = append(failures, slow...)
 
 	f := judgeOwnKeys(m)
 	wasMissing := slices.ContainsFunc(m.tenures, func(t *tenure) bool { return len(t.missingKeys()) > 0 })
@@ -100,6 +105,7 @@ func (m *manager) ownKeysGone() (violations []violation) {
 // granted.
 func (o OwnKeys) needs(m *manager, w Wait) []Need {
 	const what = "a renewal of each lease"
+	m = m.derived()
 	if !awaitsDelayedEffects(w) {
 		return lateRecoveryNeeds(o, m, w, "a missing key to return")
 	}

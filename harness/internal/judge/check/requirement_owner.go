@@ -19,12 +19,12 @@ func ownerReading(r *record.Record, q requirement.Requirement) Reading {
 	start := max(q.Fault.From, q.Since)
 	limit := q.Deadline - start + r.Bounds().Takeover()
 	if q.Fault.UserLimit > 0 {
-		limit = q.Fault.UserLimit
+		limit = min(limit, q.Fault.UserLimit)
 	}
 	reading := Reading{state: recovered}
 	reading.Recovery = disruption.Recovery{Cluster: q.Cluster, From: start, Limit: limit, Waited: r.End - start}
 
-	settled := max(start, lastChangeOfOwner(r, q.Cluster))
+	settled := max(start, lastChangeOfOwner(r.WithoutUserLimit(), q.Cluster))
 	reading.Took = settled - start
 	// The harness sees a change a little late, so an owner must have lasted for a moment.
 	if r.End-settled < r.Bounds().DeliveryTime() {

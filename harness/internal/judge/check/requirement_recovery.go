@@ -32,7 +32,7 @@ func recoveryState(r *record.Record, q requirement.Requirement, last disruption.
 	wasBehind := len(last.Stalls) > 0 || last.Late
 
 	switch {
-	case last.IsStalling() && !last.Tolerated:
+	case last.IsStalling():
 		return stale
 	case !isFresh && (hasUpdate || wasBehind):
 		return stale

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -31,9 +32,7 @@ func stopwatch(r *record.Record, q requirement.Requirement) Reading {
 		return ownerReading(r, q)
 	}
 
-	all := slices.DeleteFunc(r.AllRecoveries(q.Cluster), func(one disruption.Recovery) bool {
-		return one.From < q.Fault.From || one.End() <= q.Since
-	})
+	all := recoveriesSince(r, q)
 	var last disruption.Recovery
 	if n := len(all); n > 0 && all[n-1].End() == r.End {
 		last = all[n-1]
@@ -43,21 +42,66 @@ func stopwatch(r *record.Record, q requirement.Requirement) Reading {
 	if reading.state != recovered {
 		reading.Took = -1
 	}
+	if r.HasUserLimit() {
+		reading.applyUserLimit(r, q, all)
+	}
 	reading.Line = reading.describe(r, q)
 	return reading
+}
+
+// recoveriesSince returns the view's recoveries since q's fault began.
+func recoveriesSince(r *record.Record, q requirement.Requirement) []disruption.Recovery {
+	return slices.DeleteFunc(r.AllRecoveries(q.Cluster), func(one disruption.Recovery) bool {
+		return one.From < q.Fault.From || one.End() <= q.Since
+	})
+}
+
+// applyUserLimit sets r.Tolerated, and replaces r.Took with the time that is reported without a limit. That time can be longer, because a
+// user limit counts anew from the end of an outage and from each step of a fault. If a timely recovery would then seem late, the limit
+// grows by the difference.
+func (r *Reading) applyUserLimit(rec *record.Record, q requirement.Requirement, all []disruption.Recovery) {
+	wasInTime := r.IsFresh() && r.Took <= r.Limit
+	r.Tolerated = isTolerated(rec, q, all, r.state)
+	if r.Tolerated {
+		r.Limit = cmp.Or(q.Fault.UserLimit, r.Limit)
+	}
+	if !r.IsFresh() {
+		return
+	}
+
+	unlimited := rec.WithoutUserLimit()
+	took := reportedRecovery(unlimited, q, recoveriesSince(unlimited, q)).Took
+	if wasInTime && !r.Tolerated && took > r.Limit {
+		r.Limit += took - r.Took
+	}
+	r.Took = took
+}
+
+// isTolerated reports whether the view has met the user's limit since q's fault began, although it kept stalling.
+func isTolerated(rec *record.Record, q requirement.Requirement, all []disruption.Recovery, s state) bool {
+	wasLate := slices.ContainsFunc(all, func(r disruption.Recovery) bool { return r.Late })
+	switch {
+	case wasLate || !HasUpdate(rec, q.Cluster, q.Fault.Active):
+		return false
+	case len(all) == 0: // the fault does not concern the cluster
+		return s == stale && calm(rec, q).Outcome == record.Passed
+	case s == recovered:
+		return slices.ContainsFunc(all, func(r disruption.Recovery) bool { return r.Tolerated })
+	}
+	return all[len(all)-1].Tolerated
 }
 
 // IsFresh reports whether the view was fresh again, however late.
 func (r Reading) IsFresh() bool { return r.Took >= 0 }
 
-// IsInTime reports whether the view was fresh again within BOUND.
-func (r Reading) IsInTime() bool { return r.IsFresh() && r.Took <= r.Limit }
+// IsInTime reports whether the view was fresh again within BOUND, or has stalled only as much as the user's limit allows.
+func (r Reading) IsInTime() bool { return r.Tolerated || r.IsFresh() && r.Took <= r.Limit }
 
 // IsUntested reports whether the view had no update with which to prove a recovery, and has not missed its limit either.
-func (r Reading) IsUntested() bool { return r.state == unknown && !r.Late }
+func (r Reading) IsUntested() bool { return r.state == unknown && !r.Late && !r.Tolerated }
 
 // IsUndecided reports whether the view was still stalling when the run stopped observing it before the limit.
-func (r Reading) IsUndecided() bool { return !r.IsFresh() && r.IsStalling() && !r.Late }
+func (r Reading) IsUndecided() bool { return !r.IsFresh() && r.IsStalling() && !r.Late && !r.Tolerated }
 
 // IsOverdue reports whether the view missed its limit.
 func (r Reading) IsOverdue() bool { return !r.IsInTime() && !r.IsUntested() && !r.IsUndecided() }
@@ -72,6 +116,8 @@ func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.
 
 	var e record.RequirementResult
 	switch {
+	case r.Tolerated:
+		e = runstate.NewRequirement(name, cluster, record.Passed, "%s kept stalling, but within your limit of %s", cluster, limit)
 	case r.IsInTime():
 		e = runstate.NewRequirement(name, cluster, record.Passed, "%s fresh again after %s of %s allowed", cluster, took, limit)
 	case r.IsUntested():
@@ -97,6 +143,7 @@ func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.
 	e.Fresh = true
 	e.Took = r.Took
 	e.Bound = r.Limit
+	e.Tolerated = r.Tolerated
 	e.Waited = max(r.Limit, min(r.Waited, rec.Bounds().Overtime()))
 	return e
 }

@@ -13,6 +13,7 @@ import (
 // needs implements [needer]. It keeps the run going through each step of a takeover: the owner loses the lock, a successor claims it, and
 // the successor does some work. [OwnKeys] waits for the successor to renew its lease.
 func (o OneOwner) needs(m *manager, w Wait) []Need {
+	m = m.derived()
 	switch {
 	case w.Stage == StageOwner:
 		return []Need{{What: "an owner", Until: m.takeoverDeadline(w), Fixed: true}}

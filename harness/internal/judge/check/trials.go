@@ -28,7 +28,13 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 		return skipped(o, "the run is no trial")
 	}
 	_, recovered := t.Recovery(end, nil)
-	gaps := t.LastGaps()
+	gaps, limit := t.LastGaps(), t.Limit
+	if late, ok := t.LateUpkeep(end); ok {
+		recovered = false
+		gaps = []trial.Gap{late}
+		limit = t.Derived
+	}
+
 	switch {
 	case t.Harm != "":
 		return failed(o, rule.LateWrite, "", t.From, "after %s, that write %s", t.Event, t.Harm)
@@ -40,7 +46,7 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 		return record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Evidence: text}
 	case recovered:
 		return passed(o, "%s", formatUsage(t.Took(end), t.Bound()))
-	case t.From == 0 || end < t.From+t.Limit || len(gaps) == 0:
+	case t.From == 0 || end < t.From+limit || len(gaps) == 0:
 		return skipped(o, "the trial ended early")
 	}
 	var texts []string
@@ -53,7 +59,7 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 	if gaps[0].IsExcess() {
 		by = rule.Excess
 	}
-	v := failed(o, by, gaps[0].Cluster, t.From+t.Limit, "after %s, it %s after %v s", t.Event, texts[0], t.Limit.Seconds())
+	v := failed(o, by, gaps[0].Cluster, t.From+limit, "after %s, it %s after %v s", t.Event, texts[0], limit.Seconds())
 	if len(texts) > 1 {
 		v.Evidence += fmt.Sprintf("\nit also %s", strings.Join(texts[1:], ", and "))
 	}

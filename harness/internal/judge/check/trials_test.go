@@ -91,3 +91,24 @@ func TestOnlyRecoveryJudgesATrial(t *testing.T) {
 	require.Len(t, verdicts, 1)
 	require.Equal(t, "recovery", verdicts[0].Check)
 }
+
+// The user's limit of 30 s is longer than the derived limit of 10 s. The fault ended at 10 s.
+func TestLongerUserLimitOfATrialIsOnlyForViews(t *testing.T) {
+	key := trial.Item{Fact: trial.Keys, Name: "/k"}
+	needsKey := func(r *record.Record) {
+		r.Trial.Derived = at(10)
+		r.Trial.Least[key] = 1
+	}
+	withKey := trial.State{shopWatch: 1, shopUpdates: 1, allWatches: 1, key: 1}
+
+	checkHistories(t, Recovery{}, []verdictCase{
+		{
+			name:    "passes if only the watch takes 20 s",
+			history: run(trialWith(sample(12, trial.State{key: 1}), sample(30, withKey)), needsKey), want: record.Passed,
+		},
+		{
+			name: "fails if the key takes 20 s", history: run(trialWith(sample(12, healthy), sample(30, withKey)), needsKey),
+			want: record.Failed, evidence: []string{`had no key /k under a lease after 10 s$`},
+		},
+	})
+}

@@ -30,7 +30,8 @@ func weightOf(v record.Verdict) []int {
 		harm = int(rule.Down)
 	case v.Check == rule.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
 		harm, place = int(rule.Waste), 1
-	case v.Finding == rule.Ownerless, v.Rule == rule.Unclaimed: // having no owner is safer than having two
+	// Having no owner is safer than having two.
+	case v.Finding == rule.Ownerless, v.Rule == rule.Unclaimed, v.Rule == rule.TakeoverOverLimit:
 		place = 1
 	}
 	// A lock that nobody has ever claimed is as bad as an endless vacancy.

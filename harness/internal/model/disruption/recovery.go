@@ -38,7 +38,8 @@ type Recovery struct {
 	// NoUpdates means that Took exceeds the default failover bound only because there was no update for the view to show. Took then does
 	// not measure the manager.
 	NoUpdates bool
-	// Tolerated means that the view kept stalling, but stayed within the staleness that the user's limit allows. Took ignores those stalls.
+	// Tolerated means that the view kept stalling, but stayed within the staleness that the user's limit allows. The recovery is then not
+	// late, although Took may be negative or above Limit.
 	Tolerated bool
 	// Control is how long the control client took to recover. Lag is how much later the harness may have observed a view that recovered
 	// equally fast, since it only samples the view. Both are set only for a user limit.
@@ -77,7 +78,7 @@ func (r Recovery) MaxAge() (age time.Duration) {
 // Lasting returns Took if the recovery has lasted. It returns a negative duration if the view may only be between two stalls; see
 // [Recovery.IsStalling].
 func (r Recovery) Lasting() time.Duration {
-	if r.IsStalling() && !r.Tolerated {
+	if r.IsStalling() {
 		return -1
 	}
 	return r.Took

@@ -138,8 +138,8 @@ var Checks = []CheckInfo{
 		"another cluster."},
 	{Steady, Requirement, Unranked, "The cluster keeps its leader while a member is merely slow. This is a check of the run and not of " +
 		"your client, so an election makes the run \"not judged\"."},
-	{IdleTimeoutRequired, Requirement, Unranked, "A client that declares an idle timeout reports the timeout in time after its " +
-		"watch has gone silent."},
+	{IdleTimeoutRequired, Requirement, Unranked, "If your client declares an idle timeout, it ends a watch that has gone silent in " +
+		"time, or reports the timeout."},
 	{Measured, Requirement, Unranked, "The scenario records how long your client took to recover. This check never fails."},
 	{Impact, Requirement, Unranked, "The faults have hit something that your client was using. This check never fails. If the " +
 		"faults of a built-in scenario hit nothing that a program was using, the scenario is skipped, and the result gives the reason."},

@@ -16,6 +16,8 @@ type Record struct {
 	Job *JobRecord
 	// Limit is how long the client has to recover.
 	Limit time.Duration
+	// Derived is the limit that would apply without a user limit. A longer user limit does not give keys and leaders more time than that.
+	Derived time.Duration `json:",omitempty"`
 	// Grace is the part of Limit that is added to the user limit, because it takes the harness some time to observe a recovery.
 	Grace time.Duration
 	// Deferred is the part of Limit that passes before the user limit starts to count: the client's startup time, and the time in which
@@ -107,6 +109,26 @@ func (r *Record) Recovery(end time.Duration, ignore func(Gap) bool) (at time.Dur
 		}
 	}
 	return at, at >= 0 && end-at >= Hold
+}
+
+// LateUpkeep returns a key or a leader that the client still lacked when the derived limit expired, if a longer user limit has kept the
+// trial going until end.
+func (r *Record) LateUpkeep(end time.Duration) (Gap, bool) {
+	isOther := func(g Gap) bool { return !g.IsUpkeep() }
+	at, isBack := r.Recovery(end, isOther)
+	due := r.From + r.Derived
+	isLate := at > due || !isBack && end > due+Hold
+	if r.Derived == 0 || r.Limit <= r.Derived || !isLate {
+		return Gap{}, false
+	}
+
+	derived := *r
+	derived.Limit = r.Derived
+	gaps := slices.DeleteFunc(derived.LastGaps(), isOther)
+	if len(gaps) == 0 {
+		return Gap{}, false
+	}
+	return gaps[0], true
 }
 
 // Bound returns the limit that [Record.Took] must meet.

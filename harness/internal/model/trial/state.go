@@ -47,6 +47,11 @@ func (i Item) compare(other Item) int {
 // IsSlow reports whether the item appears only with the client's next periodic action, such as a lease renewal or a heartbeat write.
 func (i Item) IsSlow() bool { return i.Fact == LiveKeys || i.Fact == RenewedKeys || i.Fact == Writes }
 
+// IsUpkeep reports whether the item is a key that the client maintains, or a claim to a lock.
+func (i Item) IsUpkeep() bool {
+	return slices.Contains([]Fact{Leaders, Keys, LiveKeys, RenewedKeys}, i.Fact)
+}
+
 // NeedsUpdates reports whether a correct client may lack the item while no key changes.
 func (i Item) NeedsUpdates() bool { return slices.Contains([]Fact{Updates, Views, Writes}, i.Fact) }
 

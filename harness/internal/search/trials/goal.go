@@ -29,6 +29,7 @@ func (r *Run) setGoal(t *trial.Record) {
 	t.Grace = t.Limit - r.limitAfterFaults(0)
 	if r.hasPromise() {
 		t.Deferred = r.limitAfterFaults(0) - withoutStart
+		t.Derived = r.trialLimit()
 	}
 
 	if t.Changed.Key != "" {
@@ -130,6 +131,7 @@ func (r *Run) extendLimit(by time.Duration) {
 		t.Limit += by
 		if promised {
 			t.Deferred += by
+			t.Derived += by
 		}
 	})
 }
