@@ -213,7 +213,7 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 		"fails if the timeouts after the first fire 2 s late with the same error value": {
 			true, 12 * time.Second, record.Failed, "had fired before",
 		},
-		"fails if the timeouts after the first fire 2 s early": {false, 8 * time.Second, record.Failed, "fired early"},
+		"fails if the timeouts after the first fire 2 s early": {false, 8 * time.Second, record.Failed, "fire[ds] early"},
 		"fails if the timeouts after the first fire 2 s early with the same error value": {
 			true, 8 * time.Second, record.Failed, "fired early",
 		},

@@ -11,20 +11,20 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// IdleTimeout requires that a manager's idle timeout fires when a watch has been silent for that long, and at no other time. The manager
-// reports that its timeout has fired by setting an error on its view that names the timeout. All times are checked with a tolerance of
+// IdleTimeout requires that a manager's idle timeout fires when a watch has been silent for that long, and at no other time. The timeout
+// has fired if the manager ends the silent watch, which its traffic shows; see idletimers.go. A manager may also report the timeout, by
+// setting an error on its view that names the timeout. It must do so if it keeps the watch. All times are checked with a tolerance of
 // [bound.Bounds.IdleLate].
 //
-// Every report must be justified:
+// If a fault keeps a watch silent for the whole timeout, the timeout must fire. Some events may restart the manager's timer, and so
+// postpone that; see lastheard.go. Conversely, every report must be justified:
 //
 //   - It must name the timeout that the manager declared.
 //   - It must not be early. Some watch must have been silent for that long, as seen from the manager's end of the connection.
 //   - During that time, a fault must have been active, or the manager must have been reconnecting after one. A watch on a healthy cluster
 //     is silent only if the manager fails to request progress, so a timeout there is a false alarm.
 //
-// Conversely, if a fault keeps a watch silent for the whole timeout, the manager must report it, unless it has already abandoned the watch.
-// Some events may restart the manager's timer, and so postpone the report; see lastheard.go. A manager that cannot report timeouts sets
-// [bound.Manager.IdleUnreported], and must end the watch in time instead.
+// The last two rules also apply to a timer that shows only in the traffic.
 //
 // A watch that the manager uses to wait for a lock is exempt, because it does not feed the view.
 type IdleTimeout struct{}
@@ -32,7 +32,7 @@ type IdleTimeout struct{}
 // Name is "idle timeout".
 func (IdleTimeout) Name() string { return rule.IdleTimeout }
 
-// judge compares the reports with the periods in which watches were silent.
+// judge compares the reports and the ends of watches with the periods in which watches were silent.
 func (o IdleTimeout) judge(m *manager) []record.Verdict {
 	if m.Timing.IdleTimeout == 0 {
 		return only(o.undeclaredVerdict(m))
@@ -51,12 +51,11 @@ func (o IdleTimeout) judge(m *manager) []record.Verdict {
 		untested = cmp.Or(untested, why)
 	}
 
-	var reports []record.ViewError
+	reports := m.idleReports()
 	for _, t := range m.tenures {
-		violations = append(violations, t.unreportedFalseTimeouts()...)
-		for _, e := range t.Errors {
-			if e.Idle > 0 && t.covers(e.Cluster, e.At) {
-				reports = append(reports, e)
+		violations = slices.Concat(violations, t.falseTimeouts(), t.falseTimers())
+		for _, e := range reports {
+			if t.covers(e.Cluster, e.At) {
 				violations = append(violations, t.falseTimeout(e)...)
 			}
 		}
@@ -67,64 +66,67 @@ func (o IdleTimeout) judge(m *manager) []record.Verdict {
 		return byRule(o, m, violations)
 	case watches == 0:
 		return only(skipped(o, "the manager had no watch"))
+	}
+
+	fired, hasFired := m.firedAfter()
+	switch {
+	case hasFired:
+		v := passed(o, "fired after %s of silence, with %s declared", brief(fired), brief(m.Timing.IdleTimeout))
+		if len(reports) > 1 {
+			v.Evidence += fmt.Sprintf(" (the first of %d reports)", len(reports))
+		}
+		v.Rule = rule.TimeoutFired
+		return only(v)
 	case len(reports) > 0:
-		return only(o.validReportsVerdict(m, reports))
+		return only(o.unmeasuredReportsVerdict(m, reports))
 	case untested != "":
 		v := skipped(o, untested)
 		v.Rule = rule.Untested
 		return only(v)
-	case m.Timing.IdleUnreported:
-		return only(o.endedSilentWatch(m, watches))
 	}
-	return only(passed(o, "none reported, none due, on %s", format.Plural(watches, "watch", "watches")))
+	return only(passed(o, "none missed during a fault, on %s", format.Plural(watches, "watch", "watches")))
 }
 
-// endedSilentWatch returns the passed verdict for a manager that sets IdleUnreported. The verdict states how long a watch had been silent
-// when the manager first ended one during a fault. A silence shorter than half of the timeout does not count, since the manager then had
-// another reason to end the watch.
-func (o IdleTimeout) endedSilentWatch(m *manager, watches int) record.Verdict {
-	for _, t := range m.tenures {
-		log := t.DeliveryLog(t.cluster)
-		if log == nil {
-			continue
+// idleReports returns the idle timeouts that the manager has reported, in chronological order.
+func (m *manager) idleReports() (reports []record.ViewError) {
+	for _, e := range m.Errors {
+		if e.Idle > 0 && slices.ContainsFunc(m.tenures, func(t *tenure) bool { return t.covers(e.Cluster, e.At) }) {
+			reports = append(reports, e)
 		}
+	}
+	return reports
+}
 
-		for _, w := range log.Watches {
-			silence := span{From: w.SilentSince(w.Closed), To: w.Closed}
-			duringFault := t.From < silence.To && silence.To < t.To && t.faults.Overlaps(silence)
-			timedOut := w.Cancelled && silence.Length() >= t.Timing.IdleTimeout/2
-			if duringFault && timedOut && !t.IsLockWatch(record.Watch{Key: w.Key}) {
-				v := passed(o, "ended its watch after %s of silence, with %s declared",
-					brief(silence.Length()), brief(m.Timing.IdleTimeout))
-				v.Rule = rule.TimeoutFired
-				return v
+// firedAfter returns after how long a silence the manager's idle timeout first fired during a fault. It returns false if the timeout never
+// fired, or if the record does not show when its timer had started.
+func (m *manager) firedAfter() (silence time.Duration, ok bool) {
+	if reports := m.idleReports(); len(reports) > 0 {
+		silence, ok = SilenceBefore(m.Record, reports[0])
+		if !ok || !IsTimeout(m.Record, silence) {
+			return 0, false
+		}
+		return silence, true
+	}
+
+	for _, t := range m.tenures {
+		for _, c := range cancellations(viewWatches(m.Record, t.cluster), span{From: t.From, To: t.To - 1}) {
+			if c.isTimeout(m.Record) && t.faults.Overlaps(span{From: c.Closed - c.silence, To: c.Closed}) {
+				return max(c.silence, min(c.timer, m.Timing.IdleTimeout)), true
 			}
 		}
 	}
-	return passed(o, "none missed during a fault, on %s", format.Plural(watches, "watch", "watches"))
+	return 0, false
 }
 
-// validReportsVerdict returns the verdict for a manager that reported idle timeouts, none of which broke a rule. The verdict is "not
-// tested" if the silence before the first report does not match the timeout, because the harness then cannot tell when the timer started.
-func (o IdleTimeout) validReportsVerdict(m *manager, reports []record.ViewError) record.Verdict {
-	first := slices.MinFunc(reports, func(a, b record.ViewError) int { return cmp.Compare(a.At, b.At) })
-	silence, ok := SilenceBefore(m.Record, first)
-	if !ok {
+// unmeasuredReportsVerdict returns the verdict for a manager whose reports broke no rule, but do not show how long its timer runs.
+func (o IdleTimeout) unmeasuredReportsVerdict(m *manager, reports []record.ViewError) record.Verdict {
+	if _, hadWatch := SilenceBefore(m.Record, reports[0]); !hadWatch {
 		return passed(o, "%d reported, each during a fault", len(reports))
 	}
 
-	if !IsTimeout(m.Record, silence) {
-		v := skipped(o, fmt.Sprintf("whether its idle timeout fires in time: it fired at %s, "+
-			"but a reconnect, an error, a delay or a new watch leaves open when its timer had started", record.Stamp(first.At)))
-		v.Rule = rule.Untested
-		return v
-	}
-
-	v := passed(o, "fired after %s of silence, with %s declared", brief(silence), brief(m.Timing.IdleTimeout))
-	if len(reports) > 1 {
-		v.Evidence += fmt.Sprintf(" (the first of %d reports)", len(reports))
-	}
-	v.Rule = rule.TimeoutFired
+	v := skipped(o, fmt.Sprintf("whether its idle timeout fires in time: it fired at %s, "+
+		"but a reconnect, an error, a delay or a new watch leaves open when its timer had started", record.Stamp(reports[0].At)))
+	v.Rule = rule.Untested
 	return v
 }
 
@@ -180,28 +182,6 @@ func (t *tenure) wasReconnecting(during span) bool {
 		return w.Cluster == t.cluster && w.Opened <= during.From+late && during.To-late <= t.Ended(w.Closed)
 	})
 	return !wasServed && t.recovering.Overlaps(during)
-}
-
-// unreportedFalseTimeouts finds the false alarms of a manager that sets IdleUnreported. Such a manager reports nothing, so a false alarm is
-// a watch that it cancelled on a healthy cluster after one idle timeout of silence. A watch cancelled at any other time is not a violation,
-// because a manager may simply reopen its watches periodically.
-func (t *tenure) unreportedFalseTimeouts() (violations []violation) {
-	log := t.DeliveryLog(t.cluster)
-	if !t.Timing.IdleUnreported || log == nil || len(t.Restores) > 0 {
-		return nil
-	}
-
-	for _, w := range log.Watches {
-		silence := span{From: w.SilentSince(w.Closed), To: w.Closed}
-		timedOut := w.Cancelled && (silence.Length()-t.Timing.IdleTimeout).Abs() <= t.Bounds().IdleLate()
-		wasCalm := t.From <= silence.From && silence.To < t.To && !t.faults.Overlaps(silence)
-		if timedOut && wasCalm && !t.IsLockWatch(record.Watch{Key: w.Key}) {
-			text := fmt.Sprintf("at %s the manager ended its watch of %s after %s of silence, but no fault was in force: a false alarm",
-				record.Stamp(w.Closed), w.Range, brief(silence.Length()))
-			violations = append(violations, violation{rule: rule.FalseTimeout, cluster: t.cluster, at: w.Closed, text: text})
-		}
-	}
-	return violations
 }
 
 // longestSilence returns the longest time for which any of the manager's watches had been silent when the harness saw a report, at the time

@@ -43,7 +43,7 @@ func TestIdleTimeoutReports(t *testing.T) {
 		{
 			name:    "passes without a report if the longest silence is 9 s",
 			history: run(watch("alpha", "/k", 0, 49, 50, 20, 29)), want: record.Passed,
-			evidence: []string{`^none reported, none due, on 1 watch$`},
+			evidence: []string{`^none missed during a fault, on 1 watch$`},
 		},
 		{
 			name:    "passes if the timeout is reported after 10.1 s of silence",
@@ -101,8 +101,8 @@ func TestIdleTimeoutReports(t *testing.T) {
 // and the manager must report it by 28.2 s.
 func TestSilencedWatchMustBeReported(t *testing.T) {
 	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
-	ignored := []string{`^alpha: the manager did not report the watch of /k on alpha/m2, silent from 18\.000s to 45\.000s with an ` +
-		`idle timeout of 10s; at 28\.200s`}
+	ignored := []string{`^alpha: the manager kept the watch of /k on alpha/m2, silent from 18\.000s to 45\.000s: its idle timeout of ` +
+		`10s fired late or never; at 28\.200s`}
 	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{name: "fails if the manager never reports the silent watch", history: run(muted, silent), want: record.Failed, evidence: ignored},
 		{
@@ -187,8 +187,22 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 			history: run(muted, silent, clientWatch("/k", 0, 23), cancelled), want: record.Passed,
 		},
 		{
-			name:    "fails if the watch's stream breaks but the manager neither cancels nor reports it",
-			history: run(muted, silent, clientWatch("/k", 0, 23)), want: record.Failed, evidence: ignored,
+			name:    "passes if the manager cancels the watch at its timeout",
+			history: run(muted, silent, clientWatch("/k", 0, 28, 18), cancelled), want: record.Passed,
+			evidence: []string{`^fired after 10s of silence, with 10s declared$`},
+		},
+		{
+			name:    "fails if the manager cancels the watch 1 ms after its deadline",
+			history: run(muted, silent, clientWatch("/k", 0, 28.201, 18), cancelled), want: record.Failed, evidence: ignored,
+		},
+		{
+			name:    "is not tested if the watch's stream breaks just when the timeout is due",
+			history: run(muted, silent, clientWatch("/k", 0, 28, 18)), want: record.Skipped, evidence: []string{`its stream broke`},
+		},
+		{
+			name:    "fails if the stream breaks, and a manager that reports its timeouts neither cancels nor reports the watch",
+			history: run(muted, silent, clientWatch("/k", 0, 23), mute("beta", 5, 19), idleError("beta", 18, 10)),
+			want:    record.Failed, evidence: []string{`silent from 18\.000s to 45\.000s`},
 		},
 		{
 			name: "is skipped if the silent watch is on a member that the fault does not silence", history: run(muted, silent, on("m1")),
@@ -205,9 +219,9 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 			history: run(muted, watch("alpha", "/k", 0, 18, 27.9)), want: record.Passed,
 		},
 		{
-			name:    "fails if the manager moves the watch at its timeout without reporting an error",
+			name:    "passes if the manager moves the watch at its timeout without reporting an error",
 			history: run(muted, watch("alpha", "/k", 0, 18, 28), watch("alpha", "/k", 28.1, 49, 50), on("m3")),
-			want:    record.Failed, evidence: []string{`did not report the watch of /k on alpha/m2, silent from 18\.000s to 28\.000s`},
+			want:    record.Passed,
 		},
 		{
 			name:    "passes if the manager is closed before the report is due",
@@ -226,7 +240,7 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
 	dueAt := func(stamp string) []string {
-		return []string{`did not report the watch of /k on alpha/m2, .*at ` + stamp}
+		return []string{`kept the watch of /k on alpha/m2, .*at ` + stamp}
 	}
 	slow := func(r *record.Record) {
 		scope := record.ScopeOf("alpha", 0, "m2")
@@ -318,7 +332,7 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		},
 		{
 			name:    "fails if a manager with IdleUnreported keeps a watch that a fault silences",
-			history: run(muted, silent, unreported), want: record.Failed, evidence: []string{`too slow to end`},
+			history: run(muted, silent, unreported), want: record.Failed, evidence: []string{`fired late or never`},
 		},
 		{
 			name:    "is not tested for a manager with IdleUnreported if its cancellation could not reach the member",
@@ -328,7 +342,7 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		{
 			name:    "fails if the traffic of a manager with IdleUnreported shows that it keeps a watch on a cut-off member",
 			history: run(muted, silent, unreported, cutOff, clientWatch("/k", 0, 45, 18)), want: record.Failed,
-			evidence: []string{`too slow to end`},
+			evidence: []string{`fired late or never`},
 		},
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// This file implements the rule of [IdleTimeout] that the manager must report a watch that stays silent for the whole timeout.
+// This file implements the rule of [IdleTimeout] that the manager must end or report a watch that stays silent for the whole timeout.
 
 // silentWatch is a period in which a member sent nothing on a watch.
 type silentWatch struct {
@@ -22,7 +22,7 @@ type silentWatch struct {
 	period record.Silence
 }
 
-// missedTimeout returns a violation if a fault kept w silent for the whole idle timeout and the manager did not report it in time. If the
+// missedTimeout returns a violation if a fault kept w silent for the whole idle timeout and the manager did not react in time. If the
 // record is not precise enough to decide that, it returns the reason as untested instead.
 func missedTimeout(m *manager, w record.Watch) (violations []violation, untested string) {
 	for _, period := range silences(m, w) {
@@ -49,7 +49,8 @@ func (s silentWatch) judge() (violations []violation, untested string) {
 	start, mayHaveLeft := s.timerStart()
 	timeout := start + s.Timing.IdleTimeout
 	due := timeout + s.Bounds().IdleLate()
-	if s.isReported(due) || s.wasGivenUp(timeout, mayHaveLeft) {
+	wasGivenUp := s.hasEnded(due) && (mayHaveLeft || !s.hasBroken())
+	if s.isReported(due) || wasGivenUp {
 		return nil, ""
 	}
 
@@ -65,8 +66,12 @@ func (s silentWatch) judge() (violations []violation, untested string) {
 		return nil, ""
 	}
 
-	mayBeCancelled := mayHaveLeft || s.Timing.IdleUnreported
-	if mayBeCancelled && s.hidesCancellation(due) {
+	// Once its stream has broken, the end of a watch leaves no trace. Only a manager that reports its timeouts can be judged then.
+	reportsTimeouts := len(s.idleReports()) > 0
+	if s.hasEnded(due) && !reportsTimeouts {
+		return nil, fmt.Sprintf("whether it ends %s in time: its stream broke before the timeout was due", describeWatch(s.watch))
+	}
+	if s.hidesCancellation(due) && (mayHaveLeft || !reportsTimeouts) {
 		return nil, fmt.Sprintf("whether it ends %s in time: that member was cut off, and the client's own traffic was not seen",
 			describeWatch(s.watch))
 	}
@@ -74,17 +79,11 @@ func (s silentWatch) judge() (violations []violation, untested string) {
 }
 
 // isSilencedAt reports whether a fault was still keeping the watch silent at timeout, the time when the timer should fire. It returns false
-// in the cases that are too close to call: if the tenure ended before the report was due, or if the silence ended so soon afterwards that a
-// response or a scheduling delay could have beaten the timer.
+// in the cases that are too close to call: if the tenure ended before the report was due, or if the silence ended before then.
 func (s silentWatch) isSilencedAt(timeout time.Duration) bool {
 	due := timeout + s.Bounds().IdleLate()
 	tenure, ok := s.TenureAt(s.watch.Cluster, s.period.From) // a program opens its first watch before its tenure
-	if !ok || due >= s.Until(tenure) || timeout+s.Timing.Slack > s.period.To {
-		return false
-	}
-
-	gotResponse := s.period.To <= s.watch.Last // the silence ended with a response, which may have raced with the timer
-	if s.period.To <= due && (gotResponse || s.Timing.IdleUnreported) {
+	if !ok || due >= s.Until(tenure) || s.period.To <= due {
 		return false
 	}
 
@@ -116,24 +115,18 @@ func (s silentWatch) isReported(due time.Duration) bool {
 	return keepsWatch && showsNothing && showsIdleError(s.manager, w.Cluster, timeout)
 }
 
-// wasGivenUp reports whether the manager had abandoned the watch before its timer was due to fire at timeout. For a manager that sets
-// IdleUnreported, abandoning it when the timer fires counts too.
-//
-// The answer must come from the manager's end of the connection, because a cancellation does not reach the member over a dead connection. A
-// broken stream does not count as abandoned by itself: clientv3 hides the break from its caller, who keeps waiting.
-func (s silentWatch) wasGivenUp(timeout time.Duration, mayHaveLeft bool) bool {
-	late := s.Bounds().IdleLate()
-	by := timeout - late
-	if s.Timing.IdleUnreported {
-		by = timeout + late
-	}
+// hasEnded reports whether the watch had ended by the time due. The answer must come from the manager's end of the connection, because a
+// cancellation does not reach the member over a dead connection.
+func (s silentWatch) hasEnded(due time.Duration) bool {
+	return s.isTrafficSeen() && !slices.ContainsFunc(s.clientWatches(), func(own delivery.Watch) bool { return own.Closed > due })
+}
 
-	waits := func(own delivery.Watch) bool {
-		isHiddenBreak := !own.Cancelled && own.Closed > s.watch.Opened+late
-		mayHaveNoticed := mayHaveLeft || s.Timing.IdleUnreported
-		return own.Closed > by || isHiddenBreak && !mayHaveNoticed
-	}
-	return s.isTrafficSeen() && !slices.ContainsFunc(s.clientWatches(), waits)
+// hasBroken reports whether the watch ended because its stream broke. That is no reaction of the manager: clientv3 hides the break from its
+// caller, who keeps waiting.
+func (s silentWatch) hasBroken() bool {
+	return slices.ContainsFunc(s.clientWatches(), func(own delivery.Watch) bool {
+		return !own.Cancelled && own.Closed > s.watch.Opened+s.Bounds().IdleLate()
+	})
 }
 
 // hidesCancellation reports whether the manager could have cancelled the watch by the given time without leaving a trace in the record.
@@ -168,8 +161,8 @@ func showsIdleError(m *manager, cluster string, at time.Duration) bool {
 // silencingFaults returns the periods of the faults that were active when the scenario called RequireIdleTimeout on the cluster. Such a
 // fault is assumed to silence watches even if it affects no member. For example, it may be a failpoint in the manager's own code.
 func silencingFaults(m *manager, cluster string) (during []span) {
-	for _, e := range m.Requirements {
-		if e.Check != rule.IdleTimeoutRequired || e.Cluster != cluster {
+	for _, e := range m.Scenario.Requirements {
+		if e.Name != rule.IdleTimeoutRequired || e.Cluster != cluster {
 			continue
 		}
 		for _, f := range m.FaultsOn(cluster) {
@@ -181,7 +174,7 @@ func silencingFaults(m *manager, cluster string) (during []span) {
 	return during
 }
 
-// describe returns the text of the violation, which says whether the silence was reported late or not at all.
+// describe returns the text of the violation, which says how late the timeout was reported, if it was.
 func (s silentWatch) describe() string {
 	m, w, silence := s.manager, s.watch, s.period
 	timeout := brief(m.Timing.IdleTimeout)
@@ -200,16 +193,8 @@ func (s silentWatch) describe() string {
 			timeout, describeWatch(w), record.Stamp(silence.From), record.Stamp(silence.To))
 	}
 
-	watch := fmt.Sprintf("%s, silent from %s to %s with an idle timeout of %s",
+	return fmt.Sprintf("the manager kept %s, silent from %s to %s: its idle timeout of %s fired late or never",
 		describeWatch(w), record.Stamp(silence.From), record.Stamp(silence.To), timeout)
-	inTime := span{From: silence.From + m.Bounds().IdleLate(), To: during.From + m.Bounds().IdleLate()}
-	switch {
-	case m.Timing.IdleUnreported:
-		return "the manager was too slow to end " + watch + ". For a coarse timer, declare its upper bound"
-	case EndedSilentWatch(m.Record, w.Cluster, w.Key, inTime):
-		return "the manager did not report " + watch + ". It ended that in time: if it cannot report, set IdleUnreported in its Timing"
-	}
-	return "the manager did not report " + watch
 }
 
 func describeWatch(w record.Watch) string {

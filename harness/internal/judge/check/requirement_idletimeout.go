@@ -6,16 +6,14 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// idleTimeout requires that the manager has reported an idle timeout, if a watch was silent for long enough.
+// idleTimeout requires that the manager's idle timeout has fired, if a watch was silent for long enough.
 func idleTimeout(r *record.Record, q requirement.Requirement) record.RequirementResult {
-	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration, or set IdleUnreported"
 	verdict := func(outcome record.Outcome, text string, args ...any) record.RequirementResult {
 		return runstate.NewRequirement(runstate.IdleTimeoutReported, q.Cluster, outcome, text, args...)
 	}
@@ -32,22 +30,18 @@ func idleTimeout(r *record.Record, q requirement.Requirement) record.Requirement
 		return verdict(record.Passed, "reported on %s", q.Cluster)
 	case s.endedWatch:
 		return verdict(record.Passed, "ended its silent watch on %s in time", q.Cluster)
+	case s.endedEarly && !reached:
+		return verdict(record.Skipped, "the client ended its silent watch before its idle timeout of %v was due", timeout)
 	case q.Repeated:
 		return verdict(record.Skipped, "its idle timeout fired, but no later report was seen in time: either its timer is not set to "+
 			"the same timeout again, or it repeats an equal error, which does not change its view")
-	case s.otherError != nil && reached && !r.Timing.IdleUnreported:
-		return verdict(runstate.Missed, "after %s of silence the view of %s had the error %q; %s",
-			record.Stamp(s.longest), q.Cluster, s.otherError.Text, addMethod)
 	case s.isBusy && !reached && !s.ended:
 		return verdict(record.Skipped, "the workload's updates kept the watches on %s busy, "+
 			"so none was silent for the idle timeout of %v; call PauseLoad before the fault", q.Cluster, timeout)
-	case s.otherError != nil && s.ended && !r.Timing.IdleUnreported:
-		return verdict(record.Skipped, "the manager gave up its watch before its idle timeout of %v, with the error %q; %s",
-			timeout, s.otherError.Text, addMethod)
 	case s.moved && !reached:
 		return verdict(record.Skipped, "the manager left the silent member before its idle timeout of %v", timeout)
 	case s.moved || s.longest > timeout+r.Bounds().IdleLate():
-		return verdict(runstate.Missed, "no view of %s reported an idle timeout after %s of silence; %s",
+		return verdict(runstate.Missed, "no idle timeout fired on %s after %s of silence; %s",
 			q.Cluster, record.Stamp(s.longest), r.Situation(q.Cluster, r.End))
 	case missesWatches(r, q):
 		return verdict(record.Skipped, "the client had no watch on a member that %s hit", q.Fault.Text)
@@ -73,10 +67,10 @@ func missesWatches(r *record.Record, q requirement.Requirement) bool {
 	return len(hit) > 0 && !slices.ContainsFunc(r.Watches, isHit)
 }
 
-// Reaction returns whether the manager has so far reported an idle timeout, and whether it has moved a watch to another member.
-func Reaction(r *record.Record, q requirement.Requirement) (reported, moved bool) {
+// HasTimedOut reports whether the manager's idle timeout has fired since the requirement began.
+func HasTimedOut(r *record.Record, q requirement.Requirement) bool {
 	s := silenceSince(r, q.Cluster, q.Since)
-	return s.report != nil || s.endedWatch, s.moved
+	return s.report != nil || s.endedWatch
 }
 
 // SilenceBefore returns how long a watch had been silent when the manager's idle timeout was reported. A report does not name its watch, so
@@ -118,27 +112,6 @@ func IsTimeout(r *record.Record, silence time.Duration) bool {
 	return (silence - r.Timing.IdleTimeout).Abs() <= r.Bounds().IdleLate()
 }
 
-// EndedSilentWatch reports whether a watch of key ended in the period during, after a silence of between half the idle timeout and the
-// whole timeout. Half is enough because a coarse timer may fire that early. An empty key matches any watch.
-func EndedSilentWatch(r *record.Record, cluster, key string, during disruption.Span) bool {
-	late := r.Bounds().IdleLate()
-	timedOut := func(of string, lastResponse, closed time.Duration) bool {
-		isOfKey := (key == "" || key == of) && !r.IsLockWatch(record.Watch{Key: of})
-		silence := closed - lastResponse
-		inTime := r.Timing.IdleTimeout/2-late <= silence && silence <= r.Timing.IdleTimeout+late
-		return isOfKey && inTime && disruption.Spans{during}.Contains(closed)
-	}
-	if slices.ContainsFunc(r.Watches, func(w record.Watch) bool { return w.Cluster == cluster && timedOut(w.Key, w.Last, w.Closed) }) {
-		return true
-	}
-
-	// Also look at the manager's side, because a member does not see a watch end if the connection is dead.
-	log := r.DeliveryLog(cluster)
-	return log != nil && slices.ContainsFunc(log.Watches, func(w delivery.Watch) bool {
-		return timedOut(w.Key, w.SilentSince(w.Closed), w.Closed)
-	})
-}
-
 // silence is what the manager's watches on a cluster have received since a fault began, and how the manager has reacted.
 type silence struct {
 	longest time.Duration // the longest time in which a watch got nothing
@@ -146,10 +119,10 @@ type silence struct {
 	isBusy  bool          // the workload is not paused
 
 	report     *record.ViewError // the first error that names an idle timeout
-	otherError *record.ViewError // the last other error
 	moved      bool              // a watch went to another member
 	ended      bool              // a watch has ended or moved
-	endedWatch bool              // the manager cannot report timeouts, but ended a silent watch in time
+	endedWatch bool              // the manager ended a silent watch when its timeout was due
+	endedEarly bool              // the manager ended a watch before that
 	// overdue means that, within one silence of one watch, report came more than a timeout after the previous report.
 	overdue bool
 }
@@ -158,7 +131,10 @@ func silenceSince(r *record.Record, cluster string, since time.Duration) silence
 	s := silence{moved: len(r.Moved(cluster, since, r.End)) > 0}
 	s.ended = s.moved
 	s.isBusy = !slices.ContainsFunc(r.LoadPauses, func(rest record.LoadPause) bool { return rest.Cluster == cluster && rest.To < 0 })
-	s.endedWatch = r.Timing.IdleUnreported && EndedSilentWatch(r, cluster, "", disruption.Span{From: since, To: r.End})
+	for _, c := range cancellations(viewWatches(r, cluster), span{From: since, To: r.End}) {
+		s.endedWatch = s.endedWatch || c.isTimeout(r)
+		s.endedEarly = s.endedEarly || c.timer < r.Timing.IdleTimeout
+	}
 
 	var previous time.Duration // the time of the last idle timeout that was reported before since
 	for _, e := range r.Errors {
@@ -166,9 +142,7 @@ func silenceSince(r *record.Record, cluster string, since time.Duration) silence
 		case e.Cluster != cluster:
 		case e.At < since && e.Idle > 0:
 			previous = e.At
-		case e.At < since:
-		case e.Idle == 0:
-			s.otherError = &e
+		case e.At < since, e.Idle == 0:
 		case s.report == nil:
 			s.report = &e
 		}

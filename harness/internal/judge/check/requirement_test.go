@@ -153,7 +153,7 @@ func TestIdleTimeoutNeedsReportAfterSilence(t *testing.T) {
 		},
 		{
 			"fails if the manager reports an error that is not marked as an idle timeout",
-			movedAt(30 * s), other, runstate.Missed, "give the error the method",
+			movedAt(30 * s), other, runstate.Missed, "no idle timeout fired",
 		},
 		{
 			"fails if the report comes only after the scenario has stopped waiting",

@@ -124,7 +124,7 @@ func findWatchWithoutProgress(f *failure) string {
 			continue
 		}
 
-		text := fmt.Sprintf("It reported an idle timeout at %s, although %s was healthy. ", record.Stamp(reported), w.Member)
+		text := fmt.Sprintf("Its idle timeout fired at %s, although %s was healthy. ", record.Stamp(reported), w.Member)
 		stayedAhead := w.Ahead && !f.DeliveryLog(w.Cluster).HasOtherWrite(w.Opened, reported)
 		if stayedAhead && silences[i].From-w.Opened < prompt {
 			return text + "Its watch began ahead of its member's revision, so etcd ignores progress requests until the next write."
