@@ -18,7 +18,7 @@ func TestSeriesKeepsEachFieldOfARun(t *testing.T) {
 		Recovery: 2, Bound: 3, Waited: 4, MaxStaleness: 5, Wall: 6, Virtual: 7,
 		Verdicts: []record.Verdict{{Check: "freshness"}}, Record: &record.Record{}, Harm: &judge.Harm{},
 	}
-	setAfterTheRun := []string{"Runs", "LaterRuns", "Known", "Digest", "Trials", "Schedule", "Unconfirmed"}
+	setAfterTheRun := []string{"Runs", "LaterRuns", "Known", "Digest", "Trials", "Schedule", "Unconfirmed", "Limits"}
 	for field, value := range reflect.ValueOf(*one).Fields() {
 		if !slices.Contains(setAfterTheRun, field.Name) {
 			require.False(t, value.IsZero(), "give %s a value in this test", field.Name)

@@ -70,6 +70,7 @@ func TestGoTestOutput(t *testing.T) {
 			want: []string{
 				`--- PASS: \S+/leader-killed`, `recovered in [\d.]+s; the failover bound is [\d.]+s`,
 				`--- SKIP: \S+/owner-blackholed`, "the workload services has none",
+				`failover within the derived bound of 11.95s: held in 1 run, worst [\d.]+s \(leader-killed\)`,
 			},
 		},
 		{

@@ -31,13 +31,19 @@ func topologyClient() *timedClient {
 	}
 }
 
-// unreported returns an option that makes a client end a silent watch after the given time, without reporting an error. The client declares
-// this behaviour with IdleUnreported.
+// unreported returns an option that makes a client end a silent watch after the given time, without reporting an error.
 func unreported(after time.Duration) func(*timedClient) {
 	return func(c *timedClient) {
 		c.hidesError = true
-		c.declared.IdleUnreported = true
 		c.idleTimer = after
+	}
+}
+
+// coarse is like unreported, but the client also declares with IdleUnreported that its timeout is only an upper bound.
+func coarse(after time.Duration) func(*timedClient) {
+	return func(c *timedClient) {
+		unreported(after)(c)
+		c.declared.IdleUnreported = true
 	}
 }
 
@@ -59,7 +65,7 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 			"fails if a timeout declared as 10 s fires after 15 s",
 			func(c *timedClient) { c.idleTimer = 15 * second }, record.Failed, "after 15s of silence: its idle timeout of 10s",
 		},
-		{"fails if the declared idle timeout never fires", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "did not report"},
+		{"fails if the declared idle timeout never fires", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "late or never"},
 		{
 			"is skipped if the client's own writes keep its watch from being idle",
 			func(c *timedClient) { c.writeEvery = 4 * second }, record.Skipped, "own writes to /topology/tidb/heartbeat",
@@ -69,26 +75,21 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 			func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, firedInTime,
 		},
 		{
-			"is not judged if the client's error lacks the method IdleTimeout",
-			func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`,
+			"passes if the client's error lacks the method IdleTimeout",
+			func(c *timedClient) { c.plainError = true }, record.Passed, firedInTime,
 		},
 		{
-			"fails and suggests IdleUnreported if the client never shows its error",
-			func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported",
+			"fails if the client keeps its watch, and its error lacks the method IdleTimeout",
+			func(c *timedClient) { c.plainError, c.keepsWatch = true, true }, record.Failed, "kept the watch",
 		},
+		{"passes if the client ends its watch on time without an error", unreported(10 * second), record.Passed, firedInTime},
+		{"is skipped if the client ends its watch 3 s early without an error", unreported(7 * second), record.Skipped, "before its idle"},
+		{"fails if the client ends its watch 1 s late without an error", unreported(11 * second), record.Failed, "late or never"},
 		{
-			"passes with a note if the client ends its watch on time without an error",
-			unreported(10 * second), record.Passed, "not tested: whether .* fires early",
+			"passes with a note if the client ends its watch 3 s before its upper bound",
+			coarse(7 * second), record.Passed, "(?s)not tested: whether .* fires early.*fired after 7s of silence, with 10s declared",
 		},
-		{
-			"passes if the client ends its watch 3 s early without an error",
-			unreported(7 * second), record.Passed, "ended its watch after 7s of silence, with 10s declared",
-		},
-		{
-			"fails if the client ends its watch 1 s late without an error",
-			unreported(11 * second), record.Failed, "too slow to end .* upper bound",
-		},
-		{"fails if the client declares IdleUnreported but never ends its watch", unreported(0), record.Failed, "too slow to end"},
+		{"fails if the client declares IdleUnreported but never ends its watch", coarse(0), record.Failed, "late or never"},
 		{
 			"is skipped if the client declares no idle timeout",
 			func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.Skipped, "IdleTimeout .* Timing",
@@ -110,6 +111,20 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 			assert.Regexp(t, c.text, r.String())
 		})
 	}
+}
+
+func TestUnreportedEarlyTimerFails(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	client := topologyClient()
+	unreported(9 * time.Second)(client)
+	r := executeBriefly(t, 1, scenarioByName(t, "progress-dropped-everywhere"), client.candidate())
+	assert.Equal(t, record.Failed, r.Outcome, r.String())
+	want := "idle timeout of 10s: BROKEN in 1 run: it fired early (progress-dropped-everywhere)"
+	assert.Contains(t, report.Limits([]*harness.Result{r}), want)
 }
 
 func TestUnreportedTimeoutMustSpareAQuietCluster(t *testing.T) {
@@ -215,7 +230,7 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 		},
 		"fails if the timeouts after the first fire 2 s early": {false, 8 * time.Second, record.Failed, "fire[ds] early"},
 		"fails if the timeouts after the first fire 2 s early with the same error value": {
-			true, 8 * time.Second, record.Failed, "fired early",
+			true, 8 * time.Second, record.Failed, "fire[ds] early",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

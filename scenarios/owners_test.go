@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -107,6 +108,24 @@ func TestOwnerStaysCutOffAfterTheTakeover(t *testing.T) {
 
 	r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "owner-blackholed"), c, harness.Options{Seed: 1})
 	require.Regexp(t, `two managers owned lock night for \S+, from \S+ to the end`, r.String())
+}
+
+// The lock has a TTL of 10 s, so no standby can replace a cut-off owner within 5 s. An owner that shuts down hands over at once.
+func TestTakeoverMustMeetUserLimit(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := mutexOwner("/night/", untilSessionEnds)
+	c.Within = harness.Limits{Any: 5 * time.Second}
+	cutOff := executeBriefly(t, 1, scenarioByName(t, "owner-blackholed"), c)
+	closed := executeBriefly(t, 1, scenarioByName(t, "standby-takes-over"), c)
+	require.Contains(t, cutOff.String(), "had no rightful owner for")
+
+	lines := report.Limits([]*harness.Result{cutOff, closed})
+	require.Len(t, lines, 1)
+	require.Regexp(t, `^takeover within 5s: BROKEN in 1 of 2 runs, worst [\d.]+s \(owner-blackholed\); the lease's TTL is 10s$`, lines[0])
 }
 
 func TestWrongLockPrefixAndTTLAreCorrected(t *testing.T) {

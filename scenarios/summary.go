@@ -34,9 +34,12 @@ func (s *summary) add(r *harness.Result, untested []string) {
 	}
 }
 
-// String returns the number of runs with each outcome, what they have not shown, and their problems.
+// String returns the number of runs with each outcome, whether each limit held, what the runs have not shown, and their problems.
 func (s *summary) String() string {
 	text := "scenarios: " + batch.Counts(s.results)
+	for _, line := range report.Limits(s.results) {
+		text += "\n" + line
+	}
 	text += s.skipped.format("skipped") + s.untested.format("not tested") + s.unjudged.format("not judged")
 	if problems := report.Problems(s.results); problems != "" {
 		text += "\n\n" + problems

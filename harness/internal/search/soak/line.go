@@ -8,6 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clause"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -51,6 +52,8 @@ type Line struct {
 	Outlasted map[string]bool `json:"outlasted,omitempty"`
 	// Margins record how close the run came to each bound. A trial has none.
 	Margins []check.Margin `json:"margins,omitempty"`
+	// Limits says for each limit that applies to the manager whether it held in the run.
+	Limits []clause.Answer `json:"limits,omitempty"`
 	// Explained holds the causes that shrinking found for the run's failures.
 	Explained []Explained `json:"explained,omitempty"`
 	// Again is the command that repeats the run.
@@ -150,7 +153,7 @@ type Explained struct {
 func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 	l := Line{
 		Version: Version, Seed: seed, Schedule: s.String(), Manager: r.Manager, Workload: r.Workload, Engine: r.Engine,
-		Outcome: r.Outcome, Cause: r.Cause, Virtual: format.Ms(r.Virtual), Wall: format.Ms(r.Wall), Again: r.Again,
+		Outcome: r.Outcome, Cause: r.Cause, Virtual: format.Ms(r.Virtual), Wall: format.Ms(r.Wall), Again: r.Again, Limits: r.Limits,
 	}
 	for _, v := range r.Failed() {
 		l.Failed = append(l.Failed, failureFrom(v))

@@ -15,6 +15,9 @@ func (s *Summary) Markdown(out io.Writer) {
 	title := strings.ToUpper(s.title()[:1]) + s.title()[1:]
 	counts := format.EscapeInline(s.counts())
 	fmt.Fprintf(out, "## %s\n\n%s.\n", format.EscapeInline(title), counts)
+	for _, line := range s.Limits {
+		fmt.Fprintf(out, "\n%s\n", format.EscapeInline(line))
+	}
 	problems.PrintSoakMarkdown(out, problems.OfSoak(s.Results()))
 
 	fmt.Fprint(out, "\n### Details\n")

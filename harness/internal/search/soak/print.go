@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Print prints the summary as plain text: the problems with the new ones first, then the statistics, and finally [Summary.Head]. It ignores
-// write errors.
+// Print prints the summary as plain text: the problems with the new ones first, then the statistics and the limits, and finally
+// [Summary.Head]. It ignores write errors.
 func (s *Summary) Print(out io.Writer) {
 	problems.PrintSoak(out, problems.OfSoak(s.Results()))
 	for _, u := range s.Unjudged {
@@ -30,6 +30,9 @@ func (s *Summary) Print(out io.Writer) {
 	for _, t := range s.tables() {
 		t.Text(out, 2)
 		fmt.Fprintf(out, "%s\n\n", t.legend)
+	}
+	for _, line := range s.Limits {
+		fmt.Fprintln(out, line)
 	}
 	fmt.Fprintf(out, "%s\n%s\n", s.speed(), s.Head())
 }

@@ -35,6 +35,8 @@ type Summary struct {
 	Replacements map[string][]string `json:"replacements"`
 	// NotTested names the kinds of faults that never lasted long enough to test a recovery. It is empty if there are none.
 	NotTested string `json:"not_tested,omitempty"`
+	// Limits has a line of text for each limit that applies to the manager, which says whether the limit held.
+	Limits []string `json:"limits,omitempty"`
 	// Unjudged groups the runs that were skipped or not judged, by the first line of the reason.
 	Unjudged   []Unjudged      `json:"unjudged"`
 	Recoveries []FaultRecovery `json:"recoveries"`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clause"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report/page"
 )
@@ -25,6 +26,7 @@ type tally struct {
 	outlasted  map[string]bool        // Line.Outlasted, merged over all runs
 	recoveries map[string]*recoveries // by FaultRecovery.Fault
 	margins    map[string][]float64   // by bound
+	limits     clause.Summary
 	results    []*harness.Result
 	outcomes   Outcomes
 	virtual    int64 // total run time in microseconds; an integer, so that the sum does not depend on the order
@@ -79,6 +81,7 @@ func (t *tally) add(dir string, l Line) error {
 	t.busy += l.Wall
 	t.results = append(t.results, resultOf(l))
 	t.count(dir, l)
+	t.limits.Add(fmt.Sprint("seed ", l.Seed), l.Limits)
 	for _, s := range l.Fresh {
 		t.situations[s] = true
 	}
@@ -191,6 +194,7 @@ func (t *tally) summary() *Summary {
 		Outcomes: t.outcomes,
 		Unjudged: []Unjudged{}, Recoveries: []FaultRecovery{}, Bounds: []BoundUse{},
 	}
+	s.Limits = t.limits.Lines()
 	s.NotTested = describeTooShort(t.outlasted)
 	s.results = slices.SortedFunc(slices.Values(t.results), bySeed)
 	s.cases = t.cases()
