@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -50,6 +51,36 @@ func TestLockContentionMovesNoAllocation(t *testing.T) {
 		return string(out)
 	}
 	require.Equal(t, after("100"), after("900"))
+}
+
+// A seed must replay in another shell, so the variables of a process must not affect its heap allocations.
+func TestEnvironmentMovesNoAllocation(t *testing.T) {
+	const child = "STORMWATCH_MEASURE_HEAP"
+	if os.Getenv(child) != "" {
+		t.Setenv("ADDED", "later")
+		require.True(t, slices.Contains(os.Environ(), "ADDED=later"))
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		fmt.Println(stats.Mallocs, stats.TotalAlloc)
+		return
+	}
+	if !IsReplayBuild() {
+		testutil.Unavailable(t, "it needs a replay build: make test-replay")
+	}
+
+	self, err := os.Executable()
+	require.NoError(t, err)
+	with := func(variables int) string {
+		run := exec.CommandContext(t.Context(), self, "-test.run", "^"+t.Name()+"$")
+		run.Env = ReplayEnvironment([]string{child + "=yes"})
+		for i := range variables {
+			run.Env = append(run.Env, fmt.Sprintf("SETTING_%d=%0*d", i, i, 0))
+		}
+		out, err := run.Output()
+		require.NoError(t, err, "%s", out)
+		return string(out)
+	}
+	require.Equal(t, with(0), with(500))
 }
 
 // The Go runtime allocates on the heap for each new thread, and the number of threads that signal handling starts depends on the machine's

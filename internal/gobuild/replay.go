@@ -5,7 +5,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strconv"
-	"strings"
 	_ "unsafe" // for go:linkname
 )
 
@@ -13,7 +12,7 @@ import (
 //
 // Virtual time alone is not enough: the Go scheduler decides the order of simultaneous events, and it depends on random numbers and on
 // timing. [WriteOverlay] makes an overlay for go build, from the user's own Go sources, that changes a few lines of the Go runtime and of
-// package os:
+// the packages os and syscall:
 //
 //	stormwatch overlay DIR ──► DIR/overlay.json ──► go build -overlay DIR/overlay.json ──► a replay build
 //
@@ -33,23 +32,13 @@ var state uint64
 // IsReplayBuild reports whether this is a replay build.
 func IsReplayBuild() bool { return built }
 
-// allowedEnv are the environment variables that a run may depend on.
-var allowedEnv = []string{"GO_FAILPOINTS", "GODEBUG", "GOCOVERDIR"}
-
 // ReplayMemoryLimit is the size in bytes up to which a process of a replay build collects no garbage.
 const ReplayMemoryLimit = 4 << 30
 
-// ReplayEnvironment returns the environment that a process of a replay build needs in order to replay exactly. It selects one processor,
-// and turns off garbage collection below the memory limit. Of the given variables it keeps only those that a run may depend on, because
-// the runtime copies every variable, and their lengths would shift heap addresses.
+// ReplayEnvironment returns the given variables, followed by those that a process of a replay build needs in order to replay exactly. They
+// select one processor, and turn off garbage collection below the memory limit. Package exec uses the last value of each variable.
 func ReplayEnvironment(of []string) []string {
-	only := []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=" + strconv.FormatInt(ReplayMemoryLimit, 10)}
-	for _, variable := range of {
-		if name, _, _ := strings.Cut(variable, "="); slices.Contains(allowedEnv, name) {
-			only = append(only, variable)
-		}
-	}
-	return only
+	return append(slices.Clip(of), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT="+strconv.FormatInt(ReplayMemoryLimit, 10))
 }
 
 // PrepareReplay must be called before the run in a replay build. It selects one processor, turns off garbage collection, and seeds the

@@ -2,6 +2,7 @@ package gobuild
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -29,9 +30,9 @@ func TestBuiltDetectsReplayBuild(t *testing.T) {
 	require.Equal(t, os.Getenv("STORMWATCH_REPLAY_BUILD") != "", IsReplayBuild())
 }
 
-func TestEnvironmentKeepsOnlyAllowedVariables(t *testing.T) {
-	of := []string{"PATH=/bin", "GO_FAILPOINTS=a=return(1)", "GOMAXPROCS=8", "GOTRACEBACK=all"}
-	require.Equal(t, []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4294967296", "GO_FAILPOINTS=a=return(1)"}, ReplayEnvironment(of))
+func TestReplayEnvironmentOverridesOnlyTheRuntime(t *testing.T) {
+	cmd := exec.Cmd{Env: ReplayEnvironment([]string{"SHOP_MODE=legacy", "GOMAXPROCS=8"})}
+	require.Equal(t, []string{"SHOP_MODE=legacy", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4294967296"}, cmd.Environ())
 }
 
 func TestChildProcessHidesExecutablePath(t *testing.T) {

@@ -2,9 +2,11 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -40,7 +42,10 @@ func TestReplayBuildReplaysSeedExactly(t *testing.T) {
 	require.True(t, w.Replays())
 	o := Spec{Scenario: ScenarioRef{Name: "leader-killed"}, Engine: Engine{Kind: Virtual}, Client: Client{Name: "reference"}, Seed: 7}
 	digests := map[string]bool{}
-	for range 3 {
+	for i := range 3 {
+		// The environment differs from run to run, as it does between a CI job and a laptop.
+		t.Setenv("HOME", "/home/"+strings.Repeat("me", 20*i))
+		t.Setenv(fmt.Sprint("SETTING_", i), "on")
 		r := w.Run(t.Context(), o)
 		require.Equal(t, record.Passed, r.Outcome, r.String())
 		digests[r.Record.Digest()] = true
@@ -48,13 +53,13 @@ func TestReplayBuildReplaysSeedExactly(t *testing.T) {
 	require.Len(t, digests, 1, "a seed gave two timelines")
 }
 
-func TestReplayBuildClearsEnvOnlyInVirtualTime(t *testing.T) {
+func TestReplayBuildKeepsTheEnvironment(t *testing.T) {
 	t.Setenv("HOME", "/home/me")
 	w := Worker{Binary: "a replay build"}
 	for _, e := range []Engine{{Kind: Virtual}, {Kind: Embedded}, {Kind: Process, Version: "3.5.21"}} {
 		cmd, err := w.command(t.Context(), e, t.TempDir(), nil)
 		require.NoError(t, err)
-		require.Equal(t, e.Kind != Virtual, slices.Contains(cmd.Env, "HOME=/home/me"), e)
+		require.True(t, slices.Contains(cmd.Env, "HOME=/home/me"), e)
 		require.Equal(t, e.Kind == Virtual, slices.Contains(cmd.Env, "GOMAXPROCS=1"), e)
 	}
 }
