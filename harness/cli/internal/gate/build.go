@@ -245,7 +245,7 @@ func (b *Build) describe(ctx context.Context) (version string, err error) {
 	defer cancel()
 
 	type versions struct{ Version, Stormwatch, Etcd string }
-	all, err := ask[versions](ctx, b.Path, "", false, "version")
+	all, err := ask[versions](ctx, b.Path, "", "version")
 	if err != nil || all[0].Etcd == "" {
 		return "", cmp.Or(err, errors.New("its command version names no etcd"))
 	}
@@ -254,7 +254,7 @@ func (b *Build) describe(ctx context.Context) (version string, err error) {
 	for list, args := range map[string][]string{
 		"scenarios": {"list"}, "problems": {"list", "--problems"}, "faults": {"list", "--faults"}, "managers": {"list", "--managers"},
 	} {
-		if b.lists[list], err = ask[entry](ctx, b.Path, "", false, args...); err != nil {
+		if b.lists[list], err = ask[entry](ctx, b.Path, "", args...); err != nil {
 			return "", err
 		}
 	}
@@ -291,8 +291,8 @@ func (b *Build) has(list, name string) bool {
 
 // ask runs the binary at path with args and --json, and returns the JSON objects that it prints. It returns an error if there are none. The
 // exit status is otherwise ignored, because a run that fails a check also prints a result.
-func ask[T any](ctx context.Context, path, input string, clearEnv bool, args ...string) (objects []T, err error) {
-	out, log, exit := runner.RunOtherBuild(ctx, path, input, clearEnv, append(args, "--json", "-")...)
+func ask[T any](ctx context.Context, path, input string, args ...string) (objects []T, err error) {
+	out, log, exit := runner.RunOtherBuild(ctx, path, input, append(args, "--json", "-")...)
 	for decoder := json.NewDecoder(strings.NewReader(out)); ; {
 		var object T
 		if decoder.Decode(&object) != nil {

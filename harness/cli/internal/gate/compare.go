@@ -29,9 +29,7 @@ type Subject struct {
 	Spec  runner.Spec
 	// Flags are the flags that select the spec's client, workload and limits.
 	Flags []string
-	// ClearsEnv is set if the current build ran without the user's environment variables. The baseline must then do the same.
-	ClearsEnv bool
-	Known     rank.KnownList
+	Known rank.KnownList
 	// Rerun runs a spec once in the current build.
 	Rerun    func(runner.Spec) *harness.Result
 	Progress *terminal.Progress

@@ -58,7 +58,7 @@ func runProgram(ctx context.Context, path string, s Subject) (sample, error) {
 	limit := min(spec.TimeLimit(), math.MaxInt64-graceTime)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit+graceTime, fmt.Errorf("no result after %v", limit))
 	defer cancel()
-	runs, err := ask[sample](ctx, path, spec.Scenario.Schedule, s.ClearsEnv, args...)
+	runs, err := ask[sample](ctx, path, spec.Scenario.Schedule, args...)
 	if err != nil {
 		return sample{}, err
 	}
@@ -95,7 +95,7 @@ func (b *Build) lacks(spec runner.Spec) string {
 
 // Measure runs the baseline's command bench with arguments that select one series, and returns the measurements.
 func (b *Build) Measure(ctx context.Context, args []string) ([]bench.Measurement, error) {
-	series, err := ask[bench.Series](ctx, b.Path, "", false, args...)
+	series, err := ask[bench.Series](ctx, b.Path, "", args...)
 	if err != nil {
 		return nil, err
 	}
