@@ -57,7 +57,7 @@ func TestReplayBuildKeepsTheEnvironment(t *testing.T) {
 	t.Setenv("HOME", "/home/me")
 	w := Worker{Binary: "a replay build"}
 	for _, e := range []Engine{{Kind: Virtual}, {Kind: Embedded}, {Kind: Process, Version: "3.5.21"}} {
-		cmd, err := w.command(t.Context(), e, t.TempDir(), nil)
+		cmd, err := w.command(t.Context(), Spec{Engine: e}, t.TempDir(), nil)
 		require.NoError(t, err)
 		require.True(t, slices.Contains(cmd.Env, "HOME=/home/me"), e)
 		require.Equal(t, e.Kind == Virtual, slices.Contains(cmd.Env, "GOMAXPROCS=1"), e)

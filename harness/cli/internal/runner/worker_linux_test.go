@@ -52,3 +52,10 @@ func TestExactReplayDropsInheritedDescriptors(t *testing.T) {
 	r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: Virtual}, Client: Client{Name: "shop"}})
 	require.Contains(t, r.String(), "its last output: closed")
 }
+
+func TestExactReplayGetsAConstantPath(t *testing.T) {
+	worker := scriptedWorker(t, `touch "$`+childSpecEnv+`.new" && echo "$`+childSpecEnv+`"; exit 1`)
+
+	r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: Virtual}, Client: Client{Name: "shop"}})
+	require.Contains(t, r.String(), "its last output: /proc/self/fd/5/spec.json")
+}

@@ -30,7 +30,7 @@ func scriptedWorker(t *testing.T, end string, messages ...childMessage) Worker {
 
 	child := filepath.Join(t.TempDir(), "child")
 	require.NoError(t, os.WriteFile(child+".gob", encoded.Bytes(), 0o600))
-	require.NoError(t, os.WriteFile(child, []byte("#!/bin/sh\nrm "+specFile+"\ncat \"$0.gob\" >&3\n"+end), 0o700))
+	require.NoError(t, os.WriteFile(child, []byte("#!/bin/sh\nrm \"$"+childSpecEnv+"\"\ncat \"$0.gob\" >&3\n"+end), 0o700))
 
 	return Worker{Binary: child}
 }
@@ -127,4 +127,15 @@ func TestChildWithoutMemoryGetsNoStackTrace(t *testing.T) {
 	err := childError(nil, "fatal error: runtime: out of memory\n\nruntime stack:\nruntime.throw()")
 	require.ErrorContains(t, err, "ran out of memory")
 	require.NotContains(t, err.Error(), "\n")
+}
+
+func TestGoCodeReadsRelativeFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("settings.yaml", []byte("limit: 17"), 0o600))
+	worker := scriptedWorker(t, "cat settings.yaml; exit 1")
+
+	for _, kind := range []EngineKind{Virtual, Embedded} {
+		r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: kind}, Client: Client{Name: "shop"}})
+		require.Contains(t, r.String(), "its last output: limit: 17", kind)
+	}
 }
