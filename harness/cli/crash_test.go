@@ -135,7 +135,7 @@ func TestCrashEndsOnlyItsTrial(t *testing.T) {
 func TestBusyLoopIsRepeatedInReplayBuild(t *testing.T) {
 	script := func(text string) string {
 		file := filepath.Join(t.TempDir(), "child")
-		require.NoError(t, os.WriteFile(file, []byte("#!/bin/sh\nrm spec.json\n"+text), 0o700))
+		require.NoError(t, os.WriteFile(file, []byte("#!/bin/sh\nrm \"$STORMWATCH_CHILD_ORDER\"\n"+text), 0o700))
 		return file
 	}
 	plain := script(`printf 'fatal error: endless loop\n\ngoroutine 9 [running] {stormwatch: "manager 1"}:\n` +

@@ -66,7 +66,10 @@ func WithResourceAdvice(err error, dir string) error {
 		return nil
 	case strings.Contains(err.Error(), syscall.ENOSPC.Error()):
 		path, _ := filepath.Abs(dir) // fails only without a working directory
-		// The process of a run may itself work in the directory of a run.
+		// The process of a run may itself keep its data in the directory of a run, which it may know only through a link.
+		if target, err := os.Readlink(filepath.Dir(path)); err == nil {
+			path = target
+		}
 		parent, _, _ := strings.Cut(path, string(filepath.Separator)+runPrefix)
 		return fmt.Errorf("%s is too small for etcd's data, so set TMPDIR to a folder with more room: %w", parent, err)
 	case strings.Contains(err.Error(), syscall.ENOMEM.Error()):

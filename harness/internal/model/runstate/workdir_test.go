@@ -138,3 +138,10 @@ func TestAdviceNamesTheExhaustedResource(t *testing.T) {
 	require.ErrorContains(t, runstate.WithResourceAdvice(syscall.ENOMEM, dir), "not with ulimit -v")
 	require.Equal(t, os.ErrClosed, runstate.WithResourceAdvice(os.ErrClosed, dir))
 }
+
+func TestAdviceNamesTheFolderBehindALink(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "5")
+	require.NoError(t, os.Symlink("/dev/shm/stormwatch-run-000003", link))
+	full := runstate.WithResourceAdvice(syscall.ENOSPC, filepath.Join(link, "stormwatch-run-000000"))
+	require.Regexp(t, "^/dev/shm is too small", full)
+}
