@@ -16,6 +16,7 @@ func (s *suite) body(p rule) body {
 		r := newRun(t, etcd, s.settings, controls)
 		controls.OnLoop(func(err error) { r.violate(noFlood, checkError{err, chaos.PacedLoop}) })
 		defer r.end(s.stopsCleanly())
+		defer r.noteSettings()
 		defer r.recoverPanic()
 		if !r.profile.Surveyed {
 			r.endSurveyAtFlood()

@@ -78,6 +78,8 @@ func (s *suite) requireCoverage(t *testing.T, i int) {
 	isUntested := report.Skipped.Runs > 0 && (report.Stalled > 0 || i == 0)
 	switch {
 	case report.End == search.Deadline: // conclude fails the whole test
+	case report.NeedsSettings:
+		s.failForGood(t, "contract: not tested: "+search.SettingsAdvice)
 	case isUntested:
 		_, why := s.trials[i].withoutFailures()
 		s.failForGood(t, "contract: not tested: "+why)

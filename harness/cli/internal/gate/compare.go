@@ -81,6 +81,8 @@ func (b *Build) Compare(ctx context.Context, s Subject, r *harness.Result) {
 	case ctx.Err() != nil && status != rank.New:
 		*r = *harness.NotJudged(*r, runner.ErrInterrupted)
 		r.Known, r.Verdicts = false, nil
+	default:
+		r.RequireChosenSettings()
 	}
 }
 

@@ -249,3 +249,21 @@ func TestBaselineRunThatTestedNothingChangesNoVerdict(t *testing.T) {
 	})
 	require.Equal(t, rank.Uncovered, rank.RunStatus(r.Verdicts))
 }
+
+func TestOldFailureDoesNotHideOurSettings(t *testing.T) {
+	old := &Build{
+		Path: filepath.Join(t.TempDir(), "old"), workloads: []string{"documents"},
+		lists: map[string][]entry{"scenarios": {{Name: "one"}}},
+	}
+	const answer = `{"outcome":"failed","verdicts":[{"oracle":"end state","outcome":"failed"}]}`
+	require.NoError(t, os.WriteFile(old.Path, []byte("#!/bin/sh\necho '"+answer+"'\n"), 0o700))
+	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "one"}, Workload: "documents"}
+	failure := record.Verdict{Check: rule.EndState, Outcome: record.Failed}
+	note := record.Verdict{Outcome: record.Skipped, Rule: rule.Untested, Finding: "implicit settings"}
+	r := &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{failure, note}}
+
+	old.Compare(t.Context(), Subject{Spec: spec, Progress: terminal.NewProgress(io.Discard, 1)}, r)
+
+	require.Equal(t, record.NotJudged, r.Outcome)
+	require.Contains(t, r.Cause, "c.Client = harness.RecommendedSettings")
+}

@@ -52,6 +52,7 @@ func (s *Search) count(a Attempt, o Outcome) {
 	case Skipped:
 		example := a.Run.Name() + ": " + o.Reason
 		r.Skipped.add(example)
+		r.NeedsSettings = r.NeedsSettings || o.NeedsSettings
 		if o.Advice != "" && !HasAdvice(r.Advice, o.Advice) {
 			r.Advice = append(r.Advice, o.Advice)
 		}

@@ -36,11 +36,12 @@ type Report struct {
 	// Unsafe, if it is not empty, is the reason why no further search should be made in this process.
 	Unsafe string
 
-	Runs, Passed int
-	Faulted      int // how many of the passed runs had a fault
-	Skipped      Tally
-	Stalled      int      // how many runs could not go on because virtual time stopped
-	Advice       []string // the first Outcome.Advice of each kind
+	Runs, Passed  int
+	Faulted       int // how many of the passed runs had a fault
+	Skipped       Tally
+	Stalled       int      // how many runs could not go on because virtual time stopped
+	NeedsSettings bool     // a run has Outcome.NeedsSettings
+	Advice        []string // the first Outcome.Advice of each kind
 	// Failures has each run that has failed or was excused, in order. Groups has the groups of similar failed runs.
 	Failures []Failure
 	Groups   []*chaos.Failure

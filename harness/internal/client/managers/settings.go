@@ -2,17 +2,18 @@ package managers
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/stats"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // This file has the settings of the etcd clients that the harness builds for the code under test.
@@ -24,17 +25,41 @@ const loginDialTimeout = 4 * time.Second
 // connectTimeout is gRPC's default time for one dial. Setting a backoff would otherwise replace it with the backoff's current pause.
 const connectTimeout = 20 * time.Second
 
-// Configure completes a configuration that has endpoints and credentials. It applies the user's own settings or, if own is nil, those that
-// Stormwatch recommends: a keepalive, and a cap on gRPC's pause between two dials.
-func Configure(config clientv3.Config, own func(*clientv3.Config), t bound.Timing) clientv3.Config {
+// ErrUnwrittenSettings means that the code under test has used a client whose settings [MarkUnwritten] has marked.
+var ErrUnwrittenSettings = errors.New("write the function Client in stormwatch/main.go: it must apply the settings of your service's " +
+	"etcd client")
+
+// SettingsUse records whether the code under test has made a request with settings that the user has not chosen. Code that builds its own
+// client from the endpoints makes no such request.
+type SettingsUse struct {
+	Implicit  atomic.Bool // the user has given no settings, so the client had the recommended ones
+	Unwritten atomic.Bool // the user's function has called [MarkUnwritten]
+}
+
+// Configure completes a configuration that has endpoints and credentials. It applies the user's own settings or, if own is nil, the
+// recommended ones. Requests with settings that the user has not chosen are recorded in use, unless use is nil.
+func Configure(config clientv3.Config, own func(*clientv3.Config), t bound.Timing, use *SettingsUse) clientv3.Config {
 	if config.Username != "" {
 		config.DialTimeout = loginDialTimeout
 	}
 	if own != nil {
 		own(&config)
-		return config
+	} else {
+		Recommend(&config, t)
 	}
 
+	switch {
+	case use == nil:
+	case own == nil:
+		addDialOption(&config, grpc.WithStatsHandler(requestFlag{&use.Implicit}))
+	case slices.Contains(config.DialOptions, grpc.DialOption(unwrittenMark{})):
+		addDialOption(&config, grpc.WithStatsHandler(requestFlag{&use.Unwritten}))
+	}
+	return config
+}
+
+// Recommend applies the settings that Stormwatch recommends: a keepalive, and a cap on gRPC's pause between two dials.
+func Recommend(config *clientv3.Config, t bound.Timing) {
 	config.DialKeepAliveTime, config.DialKeepAliveTimeout = bound.PingTime, bound.PingTimeout
 	// gRPC pings at most every 10 s, so only the timeout can follow a shorter Timing.KeepAlive. For example, 11 s gives a timeout of 1 s.
 	if timeout := t.KeepAlive - bound.PingTime; timeout > 0 {
@@ -45,9 +70,32 @@ func Configure(config clientv3.Config, own func(*clientv3.Config), t bound.Timin
 	pauses.MaxDelay = time.Duration(float64(min(t.BackoffCap, bound.Production().BackoffCap)) / (1 + pauses.Jitter))
 	pauses.BaseDelay = min(pauses.BaseDelay, pauses.MaxDelay)
 	params := grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectTimeout}
-	config.DialOptions = append(slices.Clip(config.DialOptions), grpc.WithConnectParams(params))
-	return config
+	addDialOption(config, grpc.WithConnectParams(params))
 }
+
+// MarkUnwritten marks a configuration as one whose settings the user has yet to write.
+func MarkUnwritten(config *clientv3.Config) { addDialOption(config, unwrittenMark{}) }
+
+type unwrittenMark struct{ grpc.EmptyDialOption }
+
+func addDialOption(config *clientv3.Config, option grpc.DialOption) {
+	config.DialOptions = append(slices.Clip(config.DialOptions), option)
+}
+
+// requestFlag is a gRPC stats handler that sets a flag at each request. A login does not count, because clientv3 logs in even if the code
+// never uses the client.
+type requestFlag struct{ isSet *atomic.Bool }
+
+func (f requestFlag) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Context {
+	if info.FullMethodName != pb.Auth_Authenticate_FullMethodName {
+		f.isSet.Store(true)
+	}
+	return ctx
+}
+
+func (requestFlag) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (requestFlag) HandleRPC(context.Context, stats.RPCStats)                         {}
+func (requestFlag) HandleConn(context.Context, stats.ConnStats)                       {}
 
 // Connect creates a client. With a password, that blocks until a member answers, and fails when ctx ends or the timeout has passed. Neither
 // affects the finished client, which the code may still need in order to revoke a lease while it stops.
@@ -69,22 +117,4 @@ func Connect(ctx context.Context, config clientv3.Config, timeout time.Duration)
 		return nil, ctx.Err()
 	}
 	return client, err
-}
-
-// noteRecommendedSettings says that the user's own client settings were not tested, if the recommended ones may have saved this run.
-func (m *Manager) noteRecommendedSettings() {
-	if !m.caps.HasRecommendedSettings {
-		return
-	}
-	endedByPing := func(c delivery.Connection) bool {
-		return slices.ContainsFunc(c.Pings, func(at time.Duration) bool {
-			waited := c.Closed - at
-			return time.Second <= waited && waited <= bound.PingTimeout+time.Second
-		})
-	}
-	usedKeepalive := runstate.FromRecord(m.Recorder, func(r *record.Record) bool { return slices.ContainsFunc(r.Connections, endedByPing) })
-	if m.Number == 1 && (usedKeepalive || m.group.Backoff) {
-		m.NoteUntested(runstate.Start, "your service's settings of its etcd client: the client that your code receives has a keepalive "+
-			"and a cap on its backoff, which clientv3 lacks by default; put your own settings into the candidate's field Client")
-	}
 }
