@@ -111,27 +111,19 @@ func (f Folder) writeSkeleton(service string, kind Kind, isNew bool) (report str
 	s := skeleton{Service: service, Kind: kind, Config: found.config}
 	if kind == "" {
 		s.Kind, _ = found.kind()
-		report = found.evidence()
+		report = found.evidence() + "\n"
 	}
-	if found.lacksKeepalive {
-		report += found.config + " configures an etcd client without DialKeepAliveTime, so your service may never leave a dead " +
-			"connection. To test that, set c.Client in stormwatch/main.go.\n"
-	}
-	if report != "" {
-		report += "\n"
-	}
-
 	if !isNew {
 		if err := s.checkUnedited(f.Dir); err != nil {
 			return "", err
 		}
-		return report + fmt.Sprintf(nextSteps, "Replaced the adapter.", s.task()), s.write(f.Dir, adapterFiles...)
+		return report + fmt.Sprintf(nextSteps, "Replaced the adapter.", s.tasks()), s.write(f.Dir, adapterFiles...)
 	}
 	if err := os.Mkdir(f.Dir, 0o755); err != nil {
 		return "", err
 	}
 	err = errors.Join(s.write(f.Dir, "go.mod", ".gitignore"), s.write(f.Dir, adapterFiles...))
-	return report + fmt.Sprintf(nextSteps, "Created the folder stormwatch.", s.task()), err
+	return report + fmt.Sprintf(nextSteps, "Created the folder stormwatch.", s.tasks()), err
 }
 
 // link points the folder's link at Stormwatch's source. It removes nothing but a link.

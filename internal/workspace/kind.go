@@ -62,10 +62,8 @@ func (s sign) String() string {
 
 // survey is what a service's source shows about its use of etcd.
 type survey struct {
-	signs []sign
-	// config is the file and line of a clientv3.Config, or "". One without a keepalive takes precedence.
-	config         string
-	lacksKeepalive bool
+	signs  []sign
+	config string // the file and line of the first clientv3.Config, or ""
 }
 
 // surveyService parses the Go files below root that import one of etcd's packages, except for tests.
@@ -133,10 +131,10 @@ func signsIn(file *ast.File, where func(ast.Node) string) (signs []sign) {
 	return signs
 }
 
-// noteConfig looks for a literal of clientv3.Config in a file. The file may also set the keepalive in a later statement.
+// noteConfig looks for a literal of clientv3.Config in a file.
 func (s *survey) noteConfig(file *ast.File, where func(ast.Node) string) {
 	i := slices.IndexFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(etcdClient) })
-	if i < 0 || s.lacksKeepalive {
+	if i < 0 || s.config != "" {
 		return
 	}
 	importName := "clientv3"
@@ -144,19 +142,12 @@ func (s *survey) noteConfig(file *ast.File, where func(ast.Node) string) {
 		importName = name.Name
 	}
 
-	config, hasKeepalive := "", false
 	for node := range ast.Preorder(file) {
-		switch node := node.(type) {
-		case *ast.CompositeLit:
-			if config == "" && node.Type != nil && types.ExprString(node.Type) == importName+".Config" {
-				config = where(node)
-			}
-		case *ast.Ident:
-			hasKeepalive = hasKeepalive || node.Name == "DialKeepAliveTime"
+		literal, isLiteral := node.(*ast.CompositeLit)
+		if isLiteral && literal.Type != nil && types.ExprString(literal.Type) == importName+".Config" {
+			s.config = where(node)
+			return
 		}
-	}
-	if config != "" && (s.config == "" || !hasKeepalive) {
-		s.config, s.lacksKeepalive = config, !hasKeepalive
 	}
 }
 

@@ -1,8 +1,10 @@
 package workspace
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,13 +37,13 @@ func TestInitGuessesTheKind(t *testing.T) {
 			},
 			"harness.NewClient", "No call shows",
 		},
-		"a config without a keepalive": {
+		"a config asks for the function Client": {
 			map[string]string{"shop/a.go": calling("etcd.New(etcd.Config{})")},
-			"sets them in a.go:4", "a.go:4 .* without DialKeepAliveTime",
+			"harness.UnwrittenSettings(config)", "(?s)--kind \\S+\n\nCreated.*write the function Client, .* in a.go:4",
 		},
-		"a config with a keepalive": {
-			map[string]string{"shop/a.go": calling("etcd.New(etcd.Config{DialKeepAliveTime: d})")},
-			"sets them in a.go:4", "--kind \\S+\n\nCreated",
+		"a library gets the recommended settings": {
+			map[string]string{"shop/a.go": calling("c.Watch(ctx, k)")},
+			"\tc.Client = harness.RecommendedSettings\n", "list its keys.\n  2",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -69,6 +71,23 @@ func TestKindReplacesOnlyAnUneditedAdapter(t *testing.T) {
 	_, err = initKind(t, Lock)
 	require.ErrorContains(t, err, "stormwatch/main.go, which has been edited")
 	require.Equal(t, edited, sh(t, "cat stormwatch/main*.go"))
+}
+
+func TestKindReplacesASkeletonWithCommentedSettings(t *testing.T) {
+	const commented = `	// The client that your code receives has a keepalive and a cap on its backoff, which clientv3
+	// lacks by default. To test your service's own settings instead, set them here.
+%s	// c.Client = func(config *clientv3.Config) {}
+`
+	enterShop(t, map[string]string{"shop/go.mod": shopGoMod, "shop/a.go": calling("etcd.New(etcd.Config{})")})
+	mustInit(t)
+	for _, hint := range []string{"", "\t// Your service sets them in a.go:4.\n"} {
+		adapter := strings.Replace(skeleton{Kind: Election}.file("main.go"), recommendedSettings, fmt.Sprintf(commented, hint), 1)
+		require.NoError(t, os.WriteFile("stormwatch/main.go", []byte(adapter), 0o600))
+
+		_, err := initKind(t, Lock)
+		require.NoError(t, err)
+		require.Contains(t, sh(t, "cat stormwatch/main.go"), "c.Client = Client")
+	}
 }
 
 func TestEachSkeletonRunsSavedFailures(t *testing.T) {

@@ -37,7 +37,15 @@ func (s skeleton) Arguments() string {
 	return "start"
 }
 
-// task returns what the user has to write.
+// tasks returns what the user has to write.
+func (s skeleton) tasks() string {
+	if s.Config == "" {
+		return s.task()
+	}
+	return s.task() + ".\n     If your code is handed a client, also write the function Client, which applies the settings in " + s.Config
+}
+
+// task returns what the user has to write for the kind.
 func (s skeleton) task() string {
 	switch s.Kind {
 	case Watcher:
@@ -66,15 +74,38 @@ func (s skeleton) file(name string) string {
 }
 
 // configLine matches the comment that names a line of the service, which may have moved since.
-var configLine = regexp.MustCompile(`\t// Your service sets them in .*\n`)
+var configLine = regexp.MustCompile(`\t?// Your service sets them in .*\n`)
+
+// The skeleton of a service without a clientv3.Config has recommendedSettings. Users have committed skeletons that have commentedSettings
+// in their place.
+const (
+	recommendedSettings = `	// These settings add a keepalive and a cap on the backoff, which clientv3 lacks by default. If
+	// your service configures its own client, assign a function that applies those settings instead.
+	c.Client = harness.RecommendedSettings
+`
+	commentedSettings = `	// The client that your code receives has a keepalive and a cap on its backoff, which clientv3
+	// lacks by default. To test your service's own settings instead, set them here.
+	// c.Client = func(config *clientv3.Config) {}
+`
+)
+
+// RecommendedSettings returns the lines that choose the recommended settings.
+func (skeleton) RecommendedSettings() string { return recommendedSettings }
 
 // checkUnedited returns an error unless the adapter in dir is just as Init would write it for one of the kinds.
 func (s skeleton) checkUnedited(dir string) error {
 	for _, name := range adapterFiles {
 		content, _ := os.ReadFile(filepath.Join(dir, name)) // a missing file has nothing to lose
+		text := configLine.ReplaceAllString(string(content), "")
+		text = strings.Replace(text, commentedSettings, recommendedSettings, 1)
+		// The service may have gained or lost its clientv3.Config since the file was written.
+		s.Config = "any"
+		if strings.Contains(text, recommendedSettings) {
+			s.Config = ""
+		}
 		isOfKind := func(kind string) bool {
 			s.Kind = Kind(kind)
-			return configLine.ReplaceAllString(s.file(name), "") == configLine.ReplaceAllString(string(content), "")
+			return configLine.ReplaceAllString(s.file(name), "") == text
 		}
 		if len(content) > 0 && !slices.ContainsFunc(Kinds(), isOfKind) {
 			return fmt.Errorf("--kind would replace stormwatch/%s, which has been edited: move that file away first", name)
