@@ -96,6 +96,12 @@ func TestFolderOfInitRefusesAnOutdatedWorkspace(t *testing.T) {
 	folder := filepath.Join(service, "stormwatch")
 	run := func(script string) (output string, code int) { return execute(t, folder, nil, "sh", "-ec", script) }
 
+	writeFiles(t, folder, map[string]string{"etcd_test.go": `package main
+import ("testing"; "github.com/stormwatch/stormwatch/harness/etcdtest"; "github.com/stormwatch/stormwatch/harness/etcdtest/contract")
+func TestRun(t *testing.T) { etcdtest.Run(t, func(*testing.T, *etcdtest.Cluster) {}) }
+func TestPromises(t *testing.T) { contract.TestRegistration(t, func(contract.Process) (func() error, error) { return nil, nil }) }
+`})
+
 	// Build with a copy of go.work that names this repository directly, whose packages are in the build cache.
 	work, err := os.ReadFile(filepath.Join(folder, "go.work"))
 	require.NoError(t, err)
@@ -104,7 +110,10 @@ func TestFolderOfInitRefusesAnOutdatedWorkspace(t *testing.T) {
 	require.Zero(t, code, output)
 
 	const refusal = "stormwatch/go.work does not match your service"
-	commands := map[string]int{"./mine run leader-moved 2>&1": 2, "./mine.test 2>&1": 1}
+	commands := map[string]int{
+		"./mine run leader-moved 2>&1": 2, "./mine.test -test.run TestScenarios 2>&1": 1,
+		"./mine.test -test.run TestRun 2>&1": 1, "./mine.test -test.run TestPromises -test.short 2>&1": 1,
+	}
 	for command := range commands {
 		output, _ = run(command)
 		require.NotContains(t, output, refusal)
@@ -123,7 +132,11 @@ func TestSkeletonOfEachKindBuildsAndAsksToBeWritten(t *testing.T) {
 	service := t.TempDir()
 	writeFiles(t, service, map[string]string{"go.mod": "module example.com/shop\ngo 1.26\n"})
 	folder := filepath.Join(service, "stormwatch")
-	for _, kind := range workspace.Kinds() {
+	for i, kind := range slices.Repeat(workspace.Kinds(), 2) {
+		// The second round has the skeletons for a service that configures its client.
+		if i == len(workspace.Kinds()) {
+			writeFiles(t, service, map[string]string{"a.go": "package shop\nimport etcd \"go.etcd.io/etcd/client/v3\"\nvar _ = etcd.Config{}\n"})
+		}
 		require.NoError(t, workspace.Init(t.Context(), service, root, workspace.Kind(kind), io.Discard))
 		require.True(t, workspace.Folder{Dir: folder}.IsSkeleton(), kind)
 
