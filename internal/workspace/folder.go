@@ -86,10 +86,11 @@ func (f Folder) isAboveRepository(file string) bool {
 	return false
 }
 
-// currentFolder returns the folder of the go command's current workspace, and whether Init has created it.
-func currentFolder(ctx context.Context) (f Folder, isFromInit bool) {
+// currentFolder returns the folder of the workspace that the go command uses in dir, and whether Init has created it. An empty dir means
+// the current directory.
+func currentFolder(ctx context.Context, dir string) (f Folder, isFromInit bool) {
 	// Ignore the error, because a prebuilt program needs no Go toolchain.
-	work, _ := gobuild.Command{}.Run(ctx, "env", "GOWORK")
+	work, _ := gobuild.Command{Dir: dir}.Run(ctx, "env", "GOWORK")
 	f = Folder{Dir: filepath.Dir(work), Source: filepath.Join(filepath.Dir(work), linkName)}
 	return f, work == f.workPath() && f.IsFromInit()
 }
@@ -97,7 +98,7 @@ func currentFolder(ctx context.Context) (f Folder, isFromInit bool) {
 // CheckGate returns an error if the current workspace was created by Init, and a comparison with an earlier commit could pass in it without
 // testing the change. That includes the error of [CheckWork].
 func CheckGate(ctx context.Context) error {
-	f, isFromInit := currentFolder(ctx)
+	f, isFromInit := currentFolder(ctx, "")
 	switch {
 	case !isFromInit:
 		return nil
@@ -111,8 +112,10 @@ func CheckGate(ctx context.Context) error {
 
 // CheckWork returns an error if the current workspace was created by Init, and its go.work is out of date. A build in it could then have
 // other dependencies than the service has.
-func CheckWork(ctx context.Context) error {
-	f, isFromInit := currentFolder(ctx)
+func CheckWork(ctx context.Context) error { return checkWorkIn(ctx, "") }
+
+func checkWorkIn(ctx context.Context, dir string) error {
+	f, isFromInit := currentFolder(ctx, dir)
 	if !isFromInit {
 		return nil
 	}

@@ -54,6 +54,10 @@ func (c TestCommand) run(ctx context.Context, args []string, patch patcher) (sta
 	if err != nil {
 		return 0, err
 	}
+	// The tests cannot make this check themselves, because they run in a copy of the workspace.
+	if err := checkWorkIn(ctx, a.dir); err != nil {
+		return 0, err
+	}
 	scratch, err := os.MkdirTemp("", "stormwatch-test-")
 	if err != nil {
 		return 0, err

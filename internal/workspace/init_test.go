@@ -196,3 +196,13 @@ func TestCommentedOutSkeletonCountsAsFilledIn(t *testing.T) {
 	sh(t, `sed 's|return errors|// &|' stormwatch/main.go > edited && mv edited stormwatch/main.go`)
 	require.False(t, folder.IsSkeleton())
 }
+
+func TestTestCommandRefusesAnOutdatedWorkspace(t *testing.T) {
+	enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
+	mustInit(t)
+	sh(t, "go mod edit -replace example.com/tools=./tools")
+
+	var out strings.Builder
+	_, err := TestCommand{Stdout: &out, Stderr: &out}.Run(t.Context(), []string{"-C", "stormwatch", "./..."})
+	require.ErrorContains(t, err, "stormwatch/go.work does not match your service")
+}
