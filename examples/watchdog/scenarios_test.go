@@ -127,6 +127,7 @@ func candidate(name string, run loop) harness.Candidate {
 		return run(&Follower{Client: client, Prefix: prefix, Replace: replace, Apply: apply}, ctx)
 	}
 	c := harness.NewCandidate(name, harness.Mirror{Follow: follow}.New, workload)
+	c.Client = harness.RecommendedSettings
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{IdleTimeout: idleTimeout, ProgressInterval: progressInterval, IdleUnreported: true}
 	}

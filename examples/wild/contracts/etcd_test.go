@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.etcd.io/etcd/client/v3/naming/endpoints"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 )
 
@@ -21,7 +22,9 @@ func TestNamingEndpoints(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestCache(t, namingEntry, namingEndpoints, contract.Options{Known: "isolated-member hung-leader"})
+	contract.TestCache(t, namingEntry, namingEndpoints, contract.Options{
+		Client: harness.RecommendedSettings, Known: "isolated-member hung-leader",
+	})
 }
 
 func namingEndpoints(p contract.Process) (values func() []string, stop func() error, err error) {
@@ -55,7 +58,9 @@ func TestConcurrencyElection(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestElection(t, concurrencyElection, contract.Options{Known: "steps-down-late hung-leader keys-deleted"})
+	contract.TestElection(t, concurrencyElection, contract.Options{
+		Client: harness.RecommendedSettings, Known: "steps-down-late hung-leader keys-deleted",
+	})
 }
 
 func concurrencyElection(p contract.Process) (leads func() bool, stop func() error, err error) {
@@ -76,7 +81,9 @@ func TestConcurrencyMutex(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestLock(t, concurrencyMutex, contract.Options{Known: "handover steps-down-late hung-leader keys-deleted"})
+	contract.TestLock(t, concurrencyMutex, contract.Options{
+		Client: harness.RecommendedSettings, Known: "handover steps-down-late hung-leader keys-deleted",
+	})
 }
 
 func concurrencyMutex(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {

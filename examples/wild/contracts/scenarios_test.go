@@ -22,8 +22,10 @@ func catalogue() cli.Catalogue {
 		c.NoCredentials = true
 		return c
 	}
+	naming := contract.NewCache("naming", namingEntry, namingEndpoints)
+	naming.Client = harness.RecommendedSettings
 	return cli.Catalogue{Scenarios: scenarios.All(), Candidates: []harness.Candidate{
-		contract.NewCache("naming", namingEntry, namingEndpoints),
+		naming,
 		endpointsOnly(contract.NewCache("dskit", ringEntry, dskitWatchKey)),
 		endpointsOnly(contract.NewCache("go-kit-instancer", plainEntry, goKitInstancer)),
 		endpointsOnly(contract.NewCache("go-zero-subscriber", plainEntry, goZeroSubscriber)),
