@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -48,7 +49,8 @@ func TestPastedLineMakesRedTestGreen(t *testing.T) {
 	testutil.Long(t)
 	const variable = "STORMWATCH_TEST_KNOWN"
 	red := inChild(t, func(t *testing.T) {
-		contract.TestCache(t, entry, shabbyCache, contract.Options{Known: os.Getenv(variable), Chaos: etcdtest.Options{Runs: 3}})
+		o := contract.Options{Client: harness.RecommendedSettings, Known: os.Getenv(variable), Chaos: etcdtest.Options{Runs: 3}}
+		contract.TestCache(t, entry, shabbyCache, o)
 	}, "", quiet)
 	require.GreaterOrEqual(t, red.stories(), 5, red)
 	require.LessOrEqual(t, strings.Count(string(red), "\n"), 200, red)
@@ -172,7 +174,7 @@ func TestConfigServesOwnClient(t *testing.T) {
 				return nil, err
 			}
 			return flawless.registration(p)
-		}, contract.Options{Chaos: etcdtest.Options{TLS: true, Auth: true}})
+		}, contract.Options{Client: harness.RecommendedSettings, Chaos: etcdtest.Options{TLS: true, Auth: true}})
 	}
 	r := inChild(t, ownClient, "^(registers|half-open)$")
 	require.Equal(t, []string{"registers", "half-open"}, r.promises("kept"), r)

@@ -80,6 +80,9 @@ func runScenario(t *testing.T, name string, c harness.Candidate, seed uint64) *h
 	testutil.SkipIfShort(t)
 	s, err := scenarios.Find(name)
 	require.NoError(t, err)
+	if c.Client == nil {
+		c.Client = harness.RecommendedSettings
+	}
 	return harness.Execute(t.Context(), virtual.New(t, seed), s, c, harness.Options{Seed: seed})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -47,7 +48,7 @@ func registerOrExit(p contract.Process) (stop func() error, err error) {
 }
 
 func testRegistration(t *testing.T, adapter func(contract.Process) (func() error, error)) {
-	options := contract.Options{Known: os.Getenv("KNOWN"), Waive: os.Getenv("WAIVE")}
+	options := contract.Options{Client: harness.RecommendedSettings, Known: os.Getenv("KNOWN"), Waive: os.Getenv("WAIVE")}
 	options.Chaos = etcdtest.Options{Isolate: os.Getenv("ISOLATE") != "", Runs: 3}
 	contract.TestRegistration(t, adapter, options)
 }
