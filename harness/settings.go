@@ -60,7 +60,7 @@ func executeWithSettings(ctx context.Context, e Engine, s Scenario, c Candidate,
 
 	hasVerdict := r.Outcome == record.Passed || r.Outcome == record.Failed
 	// No fault of a trial silences a connection, or lasts long enough for the backoff to grow beyond a few seconds.
-	isComparable := hasVerdict && !s.isSeriesFor(c)
+	isComparable := hasVerdict && !s.isSeriesFor(c) && len(r.Record.Faults) > 0
 	switch {
 	case use.Unwritten.Load():
 		r.withdraw(record.NotJudged, managers.ErrUnwrittenSettings.Error())
@@ -82,10 +82,12 @@ func mayHaveNeededSettings(r *record.Record) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(r.Connections, wasEndedByPing) || slices.ContainsFunc(r.Others, mayHaveNeededSettings)
+	// An idle client pings too, so a connection may end soon after a ping just because the manager has closed.
+	wasCut := func(c delivery.Connection) bool { return c.Closed < r.Ended(r.ManagerClose) && endedAfterPing(c) }
+	return slices.ContainsFunc(r.Connections, wasCut) || slices.ContainsFunc(r.Others, mayHaveNeededSettings)
 }
 
-func wasEndedByPing(c delivery.Connection) bool {
+func endedAfterPing(c delivery.Connection) bool {
 	return slices.ContainsFunc(c.Pings, func(at time.Duration) bool {
 		waited := c.Closed - at
 		return 0 < waited && waited <= bound.PingTimeout+time.Second
