@@ -168,7 +168,9 @@ func prefixWatcher(prefix string) harness.Candidate {
 		}
 		return nil
 	}
-	return harness.NewClient("one-prefix", watch, services.Workload())
+	c := harness.NewClient("one-prefix", watch, services.Workload())
+	c.Client = harness.RecommendedSettings
+	return c
 }
 
 // rareKeys is a prefix whose only key changes every five seconds. The workload updates other keys twice a second.

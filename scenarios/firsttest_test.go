@@ -398,7 +398,7 @@ func TestNoKeepaliveFailsOnlyTheUsersOwnSettings(t *testing.T) {
 	watch := harness.NewClient("mine", plainWatcher("/config/"), harness.Keys(map[string]string{"/config/limit": "17"}))
 
 	r := execute(t, blackholed, watch)
-	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Equal(t, record.NotJudged, r.Outcome, r)
 	require.Contains(t, r.String(), "not tested: your service's settings")
 
 	watch.Client = clientv3Defaults

@@ -111,7 +111,7 @@ func TestLongBackoffFailsOnlyTheUsersOwnSettings(t *testing.T) {
 	}
 	c := defaultClient()
 	r := execute(t, scenarioByName(t, "long-outages"), c)
-	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Equal(t, record.NotJudged, r.Outcome, r)
 	require.Contains(t, r.String(), "not tested: your service's settings")
 
 	c.Client = clientv3Defaults

@@ -86,6 +86,7 @@ func Watch(ctx context.Context, client *clientv3.Client, publish func(harness.Vi
 func Polling() harness.Candidate {
 	return harness.Candidate{
 		Name: "polling", Summary: "A linearizable read, again and again.", New: newPolling, Workloads: []*harness.Workload{Workload()},
+		Client: harness.RecommendedSettings,
 		Timing: func(suggested harness.ManagerTiming) harness.ManagerTiming {
 			return harness.ManagerTiming{
 				Poll: suggested.ProbeInterval, RequestTimeout: suggested.RequestTimeout,
