@@ -59,13 +59,18 @@ func executeWithSettings(ctx context.Context, e Engine, s Scenario, c Candidate,
 	r := executeWithLock(ctx, e, s, observed, o, func(c Candidate) *Result { return executeKind(ctx, e, s, c, o) })
 
 	hasVerdict := r.Outcome == record.Passed || r.Outcome == record.Failed
-	// No fault of a trial silences a connection, or lasts long enough for the backoff to grow beyond a few seconds.
-	isComparable := hasVerdict && !s.isSeriesFor(c) && len(r.Record.Faults) > 0
 	switch {
 	case use.Unwritten.Load():
 		r.withdraw(record.NotJudged, managers.ErrUnwrittenSettings.Error())
 		r.Usage = true
-	case use.Implicit.Load() && isComparable && mayHaveNeededSettings(r.Record):
+	case !use.Implicit.Load() || !hasVerdict:
+	// No trial silences a connection, and the longest outage of a trial lasts 7 s. gRPC's own backoff then costs a few seconds, which only
+	// the user's own limit can notice.
+	case s.isSeriesFor(c):
+		if hasLimit := c.Within.Any > 0 || len(c.Within.Of) > 0; hasLimit {
+			compareWithDefaults(ctx, e, s, c, o, r)
+		}
+	case len(r.Record.Faults) > 0 && mayHaveNeededSettings(r.Record):
 		compareWithDefaults(ctx, e, s, c, o, r)
 	}
 	return r
