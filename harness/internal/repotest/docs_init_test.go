@@ -135,7 +135,8 @@ func TestSkeletonOfEachKindBuildsAndAsksToBeWritten(t *testing.T) {
 	for i, kind := range slices.Repeat(workspace.Kinds(), 2) {
 		// The second round has the skeletons for a service that configures its client.
 		if i == len(workspace.Kinds()) {
-			writeFiles(t, service, map[string]string{"a.go": "package shop\nimport etcd \"go.etcd.io/etcd/client/v3\"\nvar _ = etcd.Config{}\n"})
+			const source = "package shop\nimport etcd \"go.etcd.io/etcd/client/v3\"\nvar _ = etcd.Config{}\n"
+			writeFiles(t, service, map[string]string{"a.go": source})
 		}
 		require.NoError(t, workspace.Init(t.Context(), service, root, workspace.Kind(kind), io.Discard))
 		require.True(t, workspace.Folder{Dir: folder}.IsSkeleton(), kind)
