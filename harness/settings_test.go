@@ -76,14 +76,14 @@ func TestPassThatNeedsOurSettingsIsNotJudged(t *testing.T) {
 		want     record.Outcome
 		cause    string
 	}{
-		"our keepalive":             {needsKeepalive, watchSettingsKey, nil, record.NotJudged, advice},
-		"our cap on the backoff":    {needsCap, watchSettingsKey, nil, record.NotJudged, advice},
-		"the defaults pass too":     {needsNothing, watchSettingsKey, nil, record.Passed, ""},
-		"our settings, if chosen":   {needsKeepalive, watchSettingsKey, harness.RecommendedSettings, record.Passed, ""},
-		"the defaults, if chosen":   {needsKeepalive, watchSettingsKey, func(*clientv3.Config) {}, record.Failed, ""},
-		"an own client":             {needsKeepalive, watchWithOwnClient, nil, record.Passed, ""},
-		"unwritten settings":        {needsNothing, watchSettingsKey, harness.UnwrittenSettings, record.NotJudged, "write the function Client"},
-		"unwritten, but never used": {withPassword, watchWithOwnClient, harness.UnwrittenSettings, record.Passed, ""},
+		"our keepalive":         {needsKeepalive, watchSettingsKey, nil, record.NotJudged, advice},
+		"our backoff":           {needsCap, watchSettingsKey, nil, record.NotJudged, advice},
+		"the defaults pass too": {needsNothing, watchSettingsKey, nil, record.Passed, ""},
+		"chosen settings":       {needsKeepalive, watchSettingsKey, harness.RecommendedSettings, record.Passed, ""},
+		"chosen defaults":       {needsKeepalive, watchSettingsKey, func(*clientv3.Config) {}, record.Failed, ""},
+		"an own client":         {needsKeepalive, watchWithOwnClient, nil, record.Passed, ""},
+		"unwritten settings":    {needsNothing, watchSettingsKey, harness.UnwrittenSettings, record.NotJudged, "write the function Client"},
+		"unwritten, but unused": {withPassword, watchWithOwnClient, harness.UnwrittenSettings, record.Passed, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := harness.Execute(t.Context(), virtual.New(t, 1), c.scenario, settingsCandidate(c.run, c.settings), harness.Options{Seed: 1})
