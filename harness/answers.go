@@ -23,11 +23,12 @@ func (r *Result) answers(s Scenario, c Candidate) (all []clause.Answer) {
 		all = append(all, clause.Answer{Clause: limit, State: clause.NotTested})
 	}
 
-	// After a scheduling delay, a failed run is judged only in part, so it cannot show that a limit held.
+	// A limit has not been shown to hold if a failed run was judged only up to a scheduling delay, or if our own settings have helped.
 	isPartial := r.Outcome == record.Failed && r.Stalled != nil
+	isDoubtful := isPartial || r.hasReliedOnOurSettings()
 	isJudged := r.Outcome == record.Passed || r.Outcome == record.Failed
 	for i, a := range all {
-		if !isJudged || isPartial && a.State == clause.Held {
+		if !isJudged || isDoubtful && a.State == clause.Held {
 			all[i] = clause.Answer{Clause: a.Clause, State: clause.NotTested}
 		}
 	}

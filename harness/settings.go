@@ -129,9 +129,12 @@ func compareWithDefaults(ctx context.Context, e Engine, s Scenario, c Candidate,
 // setting Known, because a known failure would otherwise hide that.
 func (r *Result) RequireChosenSettings() {
 	isAccepted := r.Outcome == record.Passed || r.Known
-	hasRelied := slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Finding == implicitSettings.Finding })
-	if isAccepted && hasRelied {
+	if isAccepted && r.hasReliedOnOurSettings() {
 		r.withdraw(record.NotJudged, "not tested: "+implicitSettings.Evidence)
 		r.Known = false
 	}
+}
+
+func (r *Result) hasReliedOnOurSettings() bool {
+	return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Finding == implicitSettings.Finding })
 }
