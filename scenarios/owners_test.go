@@ -76,6 +76,7 @@ func mutexOwner(prefix string, hold func(context.Context, *concurrency.Session))
 	load := lock.Workload()
 	load.SetLocks(harness.Lock{Subject: harness.Subject{Kind: lock.Lock, Name: "night"}, Prefix: prefix})
 	c := harness.NewOwner("mutex", harness.Mirror{Own: own}, load)
+	c.Client = harness.RecommendedSettings
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{LeaseTTL: 10 * time.Second}
 	}

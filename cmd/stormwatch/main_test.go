@@ -31,7 +31,8 @@ func TestListMarksThePullRequestScenarios(t *testing.T) {
 		compacted-while-away compacted-at-deletion compacted-then-isolated quiet-minutes registration-lease-lost
 		registration-lease-revoked close-while-everything-hangs long-outages auth-token-expired request-faults
 		registration-deleted reads-fail owner-blackholed standby-takes-over no-leader compacted-then-reads-fail
-		registration-lease-revoked-often half-open-connection`), marked)
+		registration-lease-revoked-often half-open-connection progress-dropped-everywhere two-managers-one-closes
+		cluster-added-unreachable cluster-removed-under-load owner-reloaded endpoint-without-address`), marked)
 }
 
 func TestInstalledCommandRefusesTheFolderOfInit(t *testing.T) {

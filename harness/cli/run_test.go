@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clause"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -50,6 +51,7 @@ type resultLine struct {
 		Follows      map[string]bool `json:"follows"`
 		FirstFollows []string        `json:"first_follows"`
 	} `json:"harm"`
+	Limits []clause.Answer `json:"limits"`
 }
 
 // readLines reads the lines that --json wrote, and requires that each has the promised fields and no others.

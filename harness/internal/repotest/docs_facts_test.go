@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -53,6 +54,9 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	separates := func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	for word := range strings.FieldsFuncSeq(source, separates) {
 		known[word] = true
+	}
+	for broken := range rule.Failures {
+		known[rule.Name(broken)] = true
 	}
 	name := regexp.MustCompile(`^[A-Za-z][\w.-]+$`)
 	for _, page := range append([]string{"CHANGELOG.md"}, documents...) {

@@ -195,7 +195,7 @@ func TestDocumentedFormatsHaveAllFields(t *testing.T) {
 	for _, file := range []string{
 		"result.go", "record/verdict.go", "internal/judge/harm.go", "report/run.go", "report/managed.go", "report/effects.go",
 		"internal/search/soak/line.go", "internal/search/soak/summary.go", "internal/search/soak/params.go",
-		"internal/judge/check/margins.go", "internal/search/shrink/json.go", "bench/series.go",
+		"internal/judge/check/margins.go", "internal/search/shrink/json.go", "bench/series.go", "internal/model/clause/clause.go",
 	} {
 		source.WriteString(readRepoFile(t, "harness/"+file))
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// rule rewrites a documented command, or a file that a document shows, so that it takes less time in the test.
-type rule struct {
+// shortenRule rewrites a documented command, or a file that a document shows, so that it takes less time in the test.
+type shortenRule struct {
 	document string // limits the rule to one page, if set
 	match    *regexp.Regexp
 	short    string // what replaces the match
@@ -17,7 +17,7 @@ type rule struct {
 
 // shortenRules lists the rules that make slow documented commands quicker. They do not apply in the nightly tier (-all). A rule only makes
 // a command do less work. All matching rules are applied in order.
-var shortenRules = []rule{
+var shortenRules = []shortenRule{
 	{"", regexp.MustCompile(`--for \S+`), "--seeds 1-1", "a soak of one seed"},
 	{"", regexp.MustCompile(`^soak `), "soak --plain --explain=false ", "no replay build, and failures are not shrunk"},
 	{"", regexp.MustCompile(`^(bench .*)`), "$1 --runs 1 --case leader-killed", "one seed and one case"},
