@@ -14,7 +14,7 @@ import (
 // answers returns the value of [Result.Limits] for a run of the scenario under the user's limits.
 func (r *Result) answers(s Scenario, c Candidate) (all []clause.Answer) {
 	if s.isSeriesFor(c) {
-		all = r.trialAnswers(c.Within)
+		all = r.seriesAnswers()
 	} else {
 		all = check.Answers(r.Record, r.Failed())
 	}
@@ -26,48 +26,51 @@ func (r *Result) answers(s Scenario, c Candidate) (all []clause.Answer) {
 	// A limit has not been shown to hold if a failed run was judged only up to a scheduling delay, or if our own settings have helped.
 	isPartial := r.Outcome == record.Failed && r.Stalled != nil
 	isDoubtful := isPartial || r.hasReliedOnOurSettings()
-	isJudged := r.Outcome == record.Passed || r.Outcome == record.Failed
 	for i, a := range all {
-		if !isJudged || isDoubtful && a.State == clause.Held {
+		if !r.isJudged() || isDoubtful && a.State == clause.Held {
 			all[i] = clause.Answer{Clause: a.Clause, State: clause.NotTested}
 		}
 	}
 	return all
 }
 
-// trialAnswers returns an answer for each trial that has recovered from its fault under a user limit, or has failed to. Each limit keeps
-// only its worst answer, so a series of trials counts as one run.
-func (r *Result) trialAnswers(limits Limits) (all []clause.Answer) {
-	trials := r.Trials
-	if len(trials) == 0 {
-		trials = []*Result{r}
+func (r *Result) isJudged() bool { return r.Outcome == record.Passed || r.Outcome == record.Failed }
+
+// seriesAnswers returns the worst answers of the trials, so a series counts as one run.
+func (r *Result) seriesAnswers() (all []clause.Answer) {
+	if len(r.Trials) == 0 {
+		return r.Limits
 	}
 
-	for _, one := range trials {
-		if one.Bound == 0 {
-			continue
+	for _, one := range r.Trials {
+		if one.isJudged() {
+			all = append(all, one.Limits...)
 		}
-		a := clause.Answer{Clause: clause.Clause{Kind: clause.Retry, Limit: format.Ms(one.Bound)}, Took: format.Ms(one.Recovery)}
-		for _, fault := range slices.Sorted(maps.Keys(limits.Of)) {
-			if limits.Of[fault] == one.Bound && one.Bound != limits.Any {
-				a.Fault = fault
-			}
-		}
-
-		isLate := slices.ContainsFunc(one.Failed(), func(v record.Verdict) bool { return v.Rule == rule.NotBack })
-		switch {
-		case a.Fault == "" && one.Bound != limits.Any:
-			continue
-		case isLate:
-			a.State = clause.Broken
-			a.Took = format.Ms(max(one.Waited, one.Recovery))
-			a.Unfinished = one.Recovery < 0
-		case one.Outcome == record.Passed:
-			a.State = clause.Held
-		default:
-			continue
-		}
-		all = append(all, a)
 	}
 	return clause.Worst(all)
+}
+
+// trialAnswers returns the answer of one trial, if it has recovered from its fault under a user limit, or has failed to.
+func (r *Result) trialAnswers() []clause.Answer {
+	if r.Bound == 0 || r.Record == nil || r.Record.Trial.UserLimit == 0 {
+		return nil
+	}
+
+	t := r.Record.Trial
+	a := clause.Answer{Clause: clause.Clause{Kind: clause.Retry, Limit: format.Ms(t.UserLimit), Fault: t.UserLimitOf}}
+	if t.Bound() != t.UserLimit {
+		a.Allowed = format.Ms(t.Bound())
+	}
+	switch {
+	case slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Rule == rule.NotBack }):
+		a.State = clause.Broken
+		a.Took = format.Ms(max(r.Waited, r.Recovery))
+		a.Unfinished = r.Recovery < 0
+	case r.Outcome == record.Passed:
+		a.State = clause.Held
+		a.Took = format.Ms(t.Took(r.Record.End))
+	default:
+		return nil
+	}
+	return []clause.Answer{a}
 }

@@ -171,6 +171,20 @@ func TestLimitChangesNoMeasurement(t *testing.T) {
 	}
 }
 
+func TestLimitBeyondTheMeasurementDecidesOnlyWhetherItIsMet(t *testing.T) {
+	const longest = 2 * time.Minute
+	measureBriefly := func(w *harness.World, i *harness.Injection) { i.Measure(w.Cluster("alpha"), longest) }
+	stalls := func(since time.Duration) bool { return since < 3*time.Minute }
+
+	want := bench.Of(stallCase{stalls: stalls, body: measureBriefly}.run(t))
+	require.Negative(t, want.Took)
+	for limit, isMet := range map[time.Duration]bool{150 * time.Second: false, 4 * time.Minute: true} {
+		got := bench.Of(stallCase{stalls: stalls, body: measureBriefly, within: harness.Limits{Any: limit}}.run(t))
+		require.Equal(t, isMet, got.Tolerated, limit)
+		require.Equal(t, []time.Duration{want.Took, want.Stale, want.Length}, []time.Duration{got.Took, got.Stale, got.Length})
+	}
+}
+
 func TestShortFaultDuringStallsIsNoted(t *testing.T) {
 	sleep := func(w *harness.World, _ *harness.Injection) { w.Sleep(19 * time.Second) }
 	r := stallCase{stalls: limpsUntil(time.Hour), body: sleep}.run(t)

@@ -129,6 +129,38 @@ func TestTakeoverMustMeetUserLimit(t *testing.T) {
 	require.Regexp(t, `^takeover within 5s: BROKEN in 1 of 2 runs, worst [\d.]+s \(owner-blackholed\); the lease's TTL is 10s$`, lines[0])
 }
 
+// The key returns 100 s after the loss of its lease. That meets the user's limit, but not the limit of 75 s for keys and leaders.
+func TestTrialOfASlowRegistrationFailsDespiteLongLimit(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := harness.NewClient("slow", func(ctx context.Context, client *clientv3.Client) error {
+		for {
+			if session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx)); err == nil {
+				_, _ = client.Put(ctx, "/slow", "up", clientv3.WithLease(session.Lease()))
+				untilSessionEnds(ctx, session)
+			}
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(100 * time.Second):
+			}
+		}
+	}, harness.Keys(nil))
+	c.Client = harness.RecommendedSettings
+	c.Within = harness.Limits{Of: map[string]time.Duration{"LoseLease": 3 * time.Minute, "RefuseRequest": 3 * time.Minute}}
+	s, err := scenarioByName(t, "request-faults").Trials("cluster alpha 3; trial running; LoseLease(alpha)")
+	require.NoError(t, err)
+
+	r := execute(t, s, c)
+	require.Equal(t, record.Failed, r.Outcome, r)
+	lines := report.Limits([]*harness.Result{r})
+	require.Regexp(t, `^retry within 3m0s after LoseLease: BROKEN in 1 of 1 run, worst 1\d\d\.\ds of 1m15s allowed`, lines[0], r)
+	require.Contains(t, lines[1], "after RefuseRequest: not tested")
+}
+
 func TestWrongLockPrefixAndTTLAreCorrected(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {

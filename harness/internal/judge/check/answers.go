@@ -47,7 +47,7 @@ func (m *manager) failoverAnswers(failures []record.Verdict) []clause.Answer {
 		return isOfView && max(v.Manager, 1) == m.Manager && !rule.NeedsOldBuild(v.Rule)
 	})
 	for _, r := range m.timedRecoveries() {
-		if a, ok := m.recoveryAnswer(r, general); ok && (hasFailed || a.State == clause.Held) {
+		if a, ok := m.recoveryAnswer(r, general, hasFailed); ok {
 			all = append(all, a)
 		}
 	}
@@ -59,8 +59,8 @@ func (m *manager) failoverAnswers(failures []record.Verdict) []clause.Answer {
 	return all
 }
 
-// timedRecoveries returns the recoveries of the manager's views. The slowest has the time that the column RECOVERY would show, which
-// includes the wait for an update that proves the recovery. Computing that for each recovery would take too long.
+// timedRecoveries returns the recoveries of the manager's views. Like the column RECOVERY, the time of the slowest includes the wait for
+// an update that proves the recovery. Computing that for each recovery would take too long.
 func (m *manager) timedRecoveries() []disruption.Recovery {
 	all := m.AllRecoveries("")
 	if len(all) == 0 {
@@ -76,8 +76,8 @@ func (m *manager) timedRecoveries() []disruption.Recovery {
 }
 
 // recoveryAnswer returns the answer for one recovery, or false if the recovery does not measure the manager. general is the clause for
-// the faults that have no user limit of their own.
-func (m *manager) recoveryAnswer(r disruption.Recovery, general clause.Clause) (_ clause.Answer, ok bool) {
+// the faults that have no user limit of their own, and hasFailed says whether the run has failed because of a stale view.
+func (m *manager) recoveryAnswer(r disruption.Recovery, general clause.Clause, hasFailed bool) (_ clause.Answer, ok bool) {
 	a := clause.Answer{Clause: general, State: clause.Held, Took: format.Ms(r.Took)}
 	limit := format.Ms(r.Limit)
 	switch {
@@ -87,6 +87,9 @@ func (m *manager) recoveryAnswer(r disruption.Recovery, general clause.Clause) (
 		a.Allowed = limit
 	}
 
+	// An outage makes every client slow, so a recovery that has waited for one does not measure this client.
+	outages := disruption.Union(m.disruptionsOf(r.Cluster).Outages)
+	hadOutage := outages.Overlaps(span{From: r.From, To: r.From + max(r.Took, 0)}) && !r.Healed
 	switch {
 	case r.Tolerated:
 		a.Took = 0
@@ -95,19 +98,25 @@ func (m *manager) recoveryAnswer(r disruption.Recovery, general clause.Clause) (
 				a.Took = max(a.Took, format.Ms(stall.Age))
 			}
 		}
-	case r.Late && r.Lasting() < 0:
-		a.State = clause.Broken
-		a.Took = format.Ms(r.Waited)
-		a.Unfinished = true
 	case r.Late:
 		a.State = clause.Broken
-	default:
-		// An outage makes every client slow, so a recovery that has waited for one does not measure this client.
-		outages := disruption.Union(m.disruptionsOf(r.Cluster).Outages)
-		hadOutage := outages.Overlaps(span{From: r.From, To: r.From + r.Took}) && !r.Healed
-		return a, between(r.Lasting(), 0, r.Limit) && !r.NoUpdates && !hadOutage
+		if !hasFailed { // even the control client was late
+			a.State = clause.NotTested
+		}
+		if r.Lasting() < 0 {
+			a.Took = format.Ms(r.Waited)
+			a.Unfinished = true
+		}
+	case r.Lasting() < 0: // the view was still stale at the next step of the run
+		a.State = clause.NotTested
+		a.Took = format.Ms(r.MaxAge())
+		return a, !outages.Overlaps(span{From: r.From, To: r.End()})
+	case r.NoUpdates || hadOutage:
+		return a, false
+	case r.Took > r.Limit:
+		a.State = clause.NotTested
 	}
-	return a, r.IsFeasible()
+	return a, true
 }
 
 // stalenessAnswer returns the answer for a view that exceeded its staleness limit although no recovery was late.
@@ -138,13 +147,16 @@ func (m *manager) lapseAnswers(kind clause.Kind, lapses []lapse, hasFailed bool)
 			Clause: clause.Clause{Kind: kind, Limit: format.Ms(l.limit), Fault: l.fault},
 			Took:   format.Ms(l.took), Unfinished: l.To >= l.tenure.To, TTL: format.Ms(l.ttl),
 		}
+		if l.took > l.limit && !l.isOverLimit() {
+			a.Allowed = format.Ms(l.allowed())
+		}
 		switch {
 		case l.isOverLimit() && hasFailed:
 			a.State = clause.Broken
 		case !l.isOverLimit() && !a.Unfinished:
 			a.State = clause.Held
 		default:
-			continue
+			a.State = clause.NotTested
 		}
 		all = append(all, a)
 	}
@@ -175,12 +187,15 @@ func (m *manager) idleAnswers(failures []record.Verdict) []clause.Answer {
 	return []clause.Answer{a}
 }
 
-// longestQuiet returns the longest time for which a healthy cluster had no updates. It returns zero unless that was long enough for the
-// idle timeout to fire wrongly.
+// longestQuiet returns the longest time for which a healthy cluster had no updates for a watch. It returns zero unless that was long enough
+// for the idle timeout to fire wrongly.
 func (m *manager) longestQuiet() (longest time.Duration) {
 	for _, t := range m.tenures {
+		log := m.DeliveryLog(t.cluster)
 		for _, pause := range t.healthyPauses() {
-			if pause.Length() > m.Timing.IdleTimeout {
+			// The last updates arrive a little after the pause has begun.
+			isQuiet := log != nil && log.HasQuietWatch(pause.From+m.Timing.IdleTimeout/2, pause.To-1)
+			if isQuiet && pause.Length() > m.Timing.IdleTimeout {
 				longest = max(longest, pause.Length())
 			}
 		}

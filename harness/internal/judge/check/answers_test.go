@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/clause"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -29,13 +30,18 @@ func TestRunAnswersEachClause(t *testing.T) {
 		}
 	}
 	noView := func(r *record.Record) { r.Kinds = nil }
+	busy := func(r *record.Record) {
+		log := r.Deliveries["alpha"]
+		log.Updates = append(log.Updates, delivery.Update{Source: delivery.Event, Key: "/k", At: at(50)})
+	}
+	const untested = ": not tested, since no run could compare a recovery with it"
 
 	for name, c := range map[string]struct {
 		history *record.Record
 		want    []string
 	}{
 		"the derived bound": {run(recovers(23)), []string{"failover within the derived bound of 4s: held in 1 run, worst 3.0s (s)"}},
-		"no fault":          {run(within(5)), []string{"failover within 5s: not tested, since no run measured a recovery"}},
+		"no fault":          {run(within(5)), []string{"failover within 5s" + untested}},
 		"a late recovery":   {run(recovers(26), within(5)), []string{"failover within 5s: BROKEN in 1 of 1 run, worst 6.0s (s)"}},
 		"no recovery": {
 			run(recovers(46), within(5)), []string{"failover within 5s: BROKEN in 1 of 1 run, worst 25.0s or more (s)"},
@@ -49,7 +55,7 @@ func TestRunAnswersEachClause(t *testing.T) {
 		},
 		"a limit for one fault": {
 			run(recovers(26), within(5), limitFor("Blackhole", 8)), []string{
-				"failover within 5s: not tested, since no run measured a recovery",
+				"failover within 5s" + untested,
 				"failover within 8s after Blackhole: held in 1 run, worst 6.0s (s)",
 			},
 		},
@@ -63,7 +69,20 @@ func TestRunAnswersEachClause(t *testing.T) {
 			quietRun(noView, progressDropped, keepsBusyWatch(30)),
 			[]string{"idle timeout of 10s: fired after 10.0s of silence; false alarms not tested"},
 		},
-		"a quiet cluster": {quietRun(noView), []string{"idle timeout of 10s: not seen to fire; no false alarm in 70 quiet seconds"}},
+		"a quiet cluster": {
+			quietRun(noView, clientWatch("/k", 0, 100)),
+			[]string{"idle timeout of 10s: not seen to fire; no false alarm in 70 quiet seconds"},
+		},
+		"a watch that was never quiet": {
+			quietRun(noView, clientWatch("/k", 0, 100), busy),
+			[]string{"idle timeout of 10s: not seen to fire; false alarms not tested"},
+		},
+		"a fault that ends before the limit and the recovery": {
+			run(recovers(45.2), steady("alpha", 46, 49, 0.1), within(40)), []string{"failover within 40s" + untested},
+		},
+		"a key that is still missing, after one that has returned": {
+			run(noView, lostKey(23), missing("alpha", 30, "/k"), within(300)), []string{"key back within 5m0s" + untested},
+		},
 		"a false alarm": {
 			quietRun(noView, keepsBusyWatch(30)), []string{"idle timeout of 10s: BROKEN in 1 run: it fired on a healthy cluster (s)"},
 		},

@@ -111,7 +111,7 @@ func (m *manager) firedAfter() (silence time.Duration, ok bool) {
 	for _, t := range m.tenures {
 		for _, c := range cancellations(viewWatches(m.Record, t.cluster), span{From: t.From, To: t.To - 1}) {
 			if c.isTimeout(m.Record) && t.faults.Overlaps(span{From: c.Closed - c.silence, To: c.Closed}) {
-				return max(c.silence, min(c.timer, m.Timing.IdleTimeout)), true
+				return c.silence, true
 			}
 		}
 	}

@@ -108,12 +108,12 @@ func (t *tenure) falseTimers() (wrong []violation) {
 	declared, late := t.Timing.IdleTimeout, t.Bounds().IdleLate()
 	var silenced spans
 	if !t.Timing.IdleUnreported {
-		silenced = disruption.Union(silencingFaults(t.manager, t.cluster))
+		silenced = t.silencedPeriods()
 	}
 
 	for _, watches := range byRange(viewWatches(t.Record, t.cluster)) {
 		for _, period := range silenced {
-			if first, after, ok := t.findTimer(watches, period, timerLength); ok && after < declared-late {
+			if first, after, ok := t.findTimer(watches, period, timerLength(watches, period)); ok && after < declared-late {
 				text := fmt.Sprintf("the manager ends its watch of %s after at most %s of silence, although it keeps a busy watch: "+
 					"its idle timeout of %s fires early", first.Range, brief(after), brief(declared))
 				wrong = append(wrong, violation{rule: rule.FalseTimeout, cluster: t.cluster, at: first.Closed, text: text})
@@ -130,8 +130,33 @@ func (t *tenure) falseTimers() (wrong []violation) {
 	return wrong
 }
 
-func timerLength(c cancellation) time.Duration { return c.timer }
-func watchAge(c cancellation) time.Duration    { return c.Closed - c.Requested }
+// silencedPeriods returns the periods in which a fault kept the watches silent. Such a period ends early if the workload resumes.
+func (t *tenure) silencedPeriods() spans {
+	all := disruption.Union(silencingFaults(t.manager, t.cluster))
+	for i := range all {
+		for _, pause := range t.LoadPauses {
+			if pause.Cluster == t.cluster && pause.To > all[i].From {
+				all[i].To = min(all[i].To, pause.To)
+			}
+		}
+	}
+	return all
+}
+
+// timerLength returns a function for findTimer, which says how long an idle timer had run when it ended a watch in the quiet period.
+//
+// A watch that has had a response shows that time exactly. If there is such a watch, a pause before a later watch is therefore no excuse
+// for ending that one early.
+func timerLength(watches []delivery.Watch, quiet span) func(cancellation) time.Duration {
+	ended := cancellations(watches, quiet)
+	i := slices.IndexFunc(ended, func(c cancellation) bool { return len(c.Responses) > 0 })
+	if i < 0 {
+		return func(c cancellation) time.Duration { return c.timer }
+	}
+	return func(c cancellation) time.Duration { return max(c.silence, ended[i].silence) }
+}
+
+func watchAge(c cancellation) time.Duration { return c.Closed - c.Requested }
 
 // findTimer looks at the watches of one range that began and ended within a quiet period. It returns the first of them, and the longest
 // time after which the manager ended one, according to length. ok is true only if these ends prove a timer: they go on for the whole

@@ -51,6 +51,10 @@ func TestEarlyTimerShowsInTraffic(t *testing.T) {
 			r.Deliveries["alpha"].Watches[i].Cancelled = false
 		}
 	}
+	resumes := func(r *record.Record) {
+		r.LoadPauses[0].To = at(75)
+		r.Faults[0].To = at(99)
+	}
 	early := all(progressDropped, keepsBusyWatch(29), reopens(29, 0, false, 9))
 
 	checkHistories(t, IdleTimeout{}, []verdictCase{
@@ -70,6 +74,16 @@ func TestEarlyTimerShowsInTraffic(t *testing.T) {
 		{
 			name:    "passes a timer that also counts the pause before a new watch",
 			history: quietRun(progressDropped, keepsBusyWatch(30), reopens(32, 2, false, 8)), want: record.Passed,
+		},
+		{
+			name:    "fails a timer of 8 s despite such a pause",
+			history: quietRun(progressDropped, keepsBusyWatch(28), reopens(30, 2, false, 8)),
+			want:    record.Failed, evidence: []string{`after at most 8s of silence`},
+		},
+		{
+			name:    "fails an early timer although it keeps a watch when the workload resumes during the fault",
+			history: quietRun(progressDropped, resumes, keepsBusyWatch(29), reopens(29, 0, false, 9, 9, 9, 9, 9, 30)),
+			want:    record.Failed, evidence: []string{`fires early`},
 		},
 		{name: "passes an early timer if the timeout is only an upper bound", history: quietRun(early, upperBound), want: record.Passed},
 		{

@@ -29,9 +29,8 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 	}
 	_, recovered := t.Recovery(end, nil)
 	gaps, limit := t.LastGaps(), t.Limit
-	if late, ok := t.LateUpkeep(end); ok {
+	if t.IsUpkeepLate() {
 		recovered = false
-		gaps = []trial.Gap{late}
 		limit = t.Derived
 	}
 

@@ -31,7 +31,10 @@ type lapse struct {
 	ttl time.Duration
 }
 
-func (l lapse) isOverLimit() bool { return l.took > l.limit }
+// allowed returns the limit with the slack for scheduling delays in real time.
+func (l lapse) allowed() time.Duration { return l.limit + l.tenure.Timing.Slack }
+
+func (l lapse) isOverLimit() bool { return l.took > l.allowed() }
 
 // isCausedBy reports whether the limit was missed because of a wait that ended at the given time, and that the TTL may make as long as
 // longest. That is so if the rest of the lapse met the limit, and such a wait explains at least half of the lapse. For example, a TTL of
@@ -49,7 +52,7 @@ func (t *tenure) newLapse(wrong span, what string) (l lapse, ok bool) {
 	times := t.times
 	unusable := disruption.Union(t.cannotRenew, times.ReadOnly, times.ClientFaults, times.Unconfirmed, t.uncertainSpans())
 	for _, part := range unusable.Without(wrong) {
-		if took := part.Length() - t.delayDuring(part) - t.Timing.Slack; took > l.took {
+		if took := part.Length() - t.delayDuring(part); took > l.took {
 			l.span = part
 			l.took = took
 		}
@@ -113,11 +116,14 @@ func (t *tenure) derivedTimes() disruption.Times { return t.derived().disruption
 // waitedForRenewal reports whether a lapse lasted too long only because the manager noticed the loss of its lease at its next renewal.
 // clientv3 renews a lease every third of its TTL, so with a TTL of 30 s, a revocation can go unnoticed for 10 s.
 func (t *tenure) waitedForRenewal(l lapse) bool {
-	longest := t.Timing.LeaseTTL/3 + t.Timing.Election // allows for a short pause before the manager requests a new lease
-	return slices.ContainsFunc(t.Leases, func(lease record.Lease) bool {
-		isOwn := lease.Cluster == t.cluster && lease.Manager == t.Manager
-		return isOwn && between(lease.At, l.From, min(l.To, l.From+longest)) && l.isCausedBy(lease.At, longest)
-	})
+	log := t.DeliveryLog(t.cluster)
+	if log == nil {
+		return false
+	}
+
+	longest := t.Timing.LeaseTTL/3 + t.Timing.Election // allows for a renewal that waits for an election
+	i := slices.IndexFunc(log.Marks, func(m delivery.Mark) bool { return m.What == delivery.LeaseNotFound && between(m.At, l.From, l.To) })
+	return i >= 0 && l.isCausedBy(log.Marks[i].At, longest)
 }
 
 // keyLapses returns the periods in which one of the manager's own keys was missing, and a user limit applied. The time until a key first
@@ -180,9 +186,10 @@ func overLimit(broken string, lapses []lapse) (wrong []violation) {
 		}
 		text += fmt.Sprintf("\nit lasted from %s to %s, not counting any time without etcd", record.Stamp(l.From), t.formatTime(l.To))
 
-		exceeded := l.To - (l.took - l.limit)
+		excess := l.took - l.allowed()
+		exceeded := l.To - excess
 		v := violation{
-			rule: broken, cluster: t.cluster, at: exceeded, excess: l.took - l.limit, text: text,
+			rule: broken, cluster: t.cluster, at: exceeded, excess: excess, text: text,
 			period: &record.Violation{Cluster: t.cluster, Lock: l.lock, From: exceeded, To: l.To, What: "without an owner"},
 		}
 		// With the length, the gate can tell a baseline that narrowly misses the limit from a change that misses it by far.

@@ -70,6 +70,11 @@ func failedRules(o Check, r *record.Record) (rules []string) {
 
 // Without a limit, the key may be missing until 30.2 s. The TTL is 6 s, so the manager may notice the loss only after 2 s.
 func TestKeyMustReturnWithinUserLimit(t *testing.T) {
+	leaseNotFound := func(r *record.Record) {
+		r.Deliveries["alpha"].Marks = []delivery.Mark{{At: at(21.9), What: delivery.LeaseNotFound}}
+	}
+	slack := func(r *record.Record) { r.Timing.Slack = at(0.5) }
+
 	checkHistories(t, OwnKeys{}, []verdictCase{
 		{name: "passes a slow return without a limit", history: run(lostKey(28)), want: record.Passed},
 		{name: "passes if the key returns exactly at the limit", history: run(lostKey(25), within(5)), want: record.Passed},
@@ -80,8 +85,18 @@ func TestKeyMustReturnWithinUserLimit(t *testing.T) {
 		},
 		{
 			name:    "names the TTL if the manager could only notice the loss at its next renewal",
-			history: run(lostKey(22), within(1)), want: record.Failed, evidence: []string{`limit is 1s, which the lease's TTL of 6s`},
+			history: run(lostKey(22), leaseNotFound, within(1)), want: record.Failed,
+			evidence: []string{`limit is 1s, which the lease's TTL of 6s`},
 		},
+		{
+			name:    "does not blame the TTL if no renewal has shown the loss",
+			history: run(lostKey(22), within(1)), want: record.Failed, evidence: []string{`limit is 1s; it lasted`},
+		},
+		{
+			name:    "allows the slack of real time, but reports the whole time",
+			history: run(lostKey(26), slack, within(5)), want: record.Failed, evidence: []string{`missing for 6s`},
+		},
+		{name: "passes a delay within that slack", history: run(lostKey(25.4), slack, within(5)), want: record.Passed},
 		{
 			name:    "counts from the end of an outage",
 			history: run(lostKey(33), noLease("alpha", 20, 29), within(5)), want: record.Passed,

@@ -82,17 +82,27 @@ func (a Answer) compare(b Answer) int {
 		}
 		return 2
 	}
-	share := func(a Answer) float64 { return a.Took / cmp.Or(a.Allowed, a.Limit) }
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(share(a), share(b)))
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.share(), b.share()))
 }
 
-// Worst returns the worst of the answers to each clause.
+// share returns how much of its time the client has used.
+func (a Answer) share() float64 { return a.Took / cmp.Or(a.Allowed, a.Limit) }
+
+// outweighs reports whether a replaces b as the answer of their run. A clause has not held if the run's longest time is undecided.
+func (a Answer) outweighs(b Answer) bool {
+	if a.State.isBroken() == b.State.isBroken() && a.share() != b.share() {
+		return a.share() > b.share()
+	}
+	return a.compare(b) > 0
+}
+
+// Worst returns the worst of one run's answers to each clause.
 func Worst(answers []Answer) (worst []Answer) {
 	for _, a := range answers {
 		i := slices.IndexFunc(worst, func(other Answer) bool { return other.Clause == a.Clause })
 		if i < 0 {
 			worst = append(worst, a)
-		} else if a.compare(worst[i]) > 0 {
+		} else if a.outweighs(worst[i]) {
 			worst[i] = a
 		}
 	}

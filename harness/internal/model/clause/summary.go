@@ -82,14 +82,6 @@ func (c Clause) title() string {
 	return fmt.Sprintf("%s within %v", c.Kind, limit)
 }
 
-// untested says for each kind what no run has done, if none has tested the clause.
-var untested = map[Kind]string{
-	Failover:   "no run measured a recovery",
-	KeyBack:    "no run lost a key",
-	Takeover:   "no run needed a new owner",
-	FaultLimit: "no run measured a recovery from that fault",
-}
-
 func (t *total) result() string {
 	runs := format.Plural(t.held+t.broken, "run", "runs")
 	switch {
@@ -102,7 +94,7 @@ func (t *total) result() string {
 	case t.held > 0:
 		return fmt.Sprintf("held in %s, %s", runs, t.describeWorst())
 	}
-	return "not tested, since " + untested[t.worst.Kind]
+	return "not tested, since no run could compare a recovery with it"
 }
 
 func (t *total) describeWorst() string {

@@ -50,7 +50,7 @@ func TestWorstRunIsClosestToItsOwnBound(t *testing.T) {
 func TestLimitOfAFaultIsUntestedUntilItIsAnswered(t *testing.T) {
 	var s Summary
 	s.Add("a", []Answer{{Clause: Clause{Kind: FaultLimit, Limit: 9000, Fault: "Kill"}, State: NotTested}})
-	require.Equal(t, []string{"recovery within 9s after Kill: not tested, since no run measured a recovery from that fault"}, s.Lines())
+	require.Equal(t, []string{"recovery within 9s after Kill: not tested, since no run could compare a recovery with it"}, s.Lines())
 
 	s.Add("b", []Answer{{Clause: Clause{Kind: KeyBack, Limit: 9000, Fault: "Kill"}, State: Held, Took: 1000}})
 	require.Equal(t, []string{"key back within 9s after Kill: held in 1 run, worst 1.0s (b)"}, s.Lines())

@@ -106,10 +106,11 @@ func (l *Log) HasOtherWrite(from, to time.Duration) bool {
 	return l != nil && slices.ContainsFunc(l.OtherWrites, func(at time.Duration) bool { return from < at && at < to })
 }
 
-// HasQuietWatch reports whether some watch was still open after the time since, and has had no event on its keys from then on.
-func (l *Log) HasQuietWatch(since time.Duration) bool {
+// HasQuietWatch reports whether some watch was still open after the time since, and has had no event on its keys from then on,
+// up to the time until.
+func (l *Log) HasQuietWatch(since, until time.Duration) bool {
 	return slices.ContainsFunc(l.Watches, func(w Watch) bool {
-		isEvent := func(u Update) bool { return u.Source == Event && u.At > since && w.Has(u.Key) }
+		isEvent := func(u Update) bool { return u.Source == Event && since < u.At && u.At <= until && w.Has(u.Key) }
 		return w.Closed > since && !slices.ContainsFunc(l.Updates, isEvent)
 	})
 }

@@ -18,6 +18,9 @@ type Record struct {
 	Limit time.Duration
 	// Derived is the limit that would apply without a user limit. A longer user limit does not give keys and leaders more time than that.
 	Derived time.Duration `json:",omitempty"`
+	// UserLimit is the user limit on which Limit is based, or zero. UserLimitOf is the kind of fault if that limit is for this kind alone.
+	UserLimit   time.Duration `json:",omitempty"`
+	UserLimitOf string        `json:",omitempty"`
 	// Grace is the part of Limit that is added to the user limit, because it takes the harness some time to observe a recovery.
 	Grace time.Duration
 	// Deferred is the part of Limit that passes before the user limit starts to count: the client's startup time, and the time in which
@@ -111,28 +114,29 @@ func (r *Record) Recovery(end time.Duration, ignore func(Gap) bool) (at time.Dur
 	return at, at >= 0 && end-at >= Hold
 }
 
-// LateUpkeep returns a key or a leader that the client still lacked when the derived limit expired, if a longer user limit has kept the
-// trial going until end.
-func (r *Record) LateUpkeep(end time.Duration) (Gap, bool) {
-	isOther := func(g Gap) bool { return !g.IsUpkeep() }
-	at, isBack := r.Recovery(end, isOther)
-	due := r.From + r.Derived
-	isLate := at > due || !isBack && end > due+Hold
-	if r.Derived == 0 || r.Limit <= r.Derived || !isLate {
-		return Gap{}, false
+// IsUpkeepLate reports whether the client still lacked a key or a leader when the derived limit expired, although a longer user limit has
+// kept the trial going.
+func (r *Record) IsUpkeepLate() bool { return len(r.lateUpkeep()) > 0 }
+
+func (r *Record) lateUpkeep() []Gap {
+	if r.Derived == 0 || r.Limit <= r.Derived {
+		return nil
 	}
 
-	derived := *r
-	derived.Limit = r.Derived
-	gaps := slices.DeleteFunc(derived.LastGaps(), isOther)
-	if len(gaps) == 0 {
-		return Gap{}, false
+	isOther := func(g Gap) bool { return !g.IsUpkeep() }
+	if at, _ := r.Recovery(r.From+r.Limit, isOther); at >= 0 && at <= r.From+r.Derived {
+		return nil
 	}
-	return gaps[0], true
+	return slices.DeleteFunc(r.gapsBefore(r.Derived), isOther)
 }
 
 // Bound returns the limit that [Record.Took] must meet.
-func (r *Record) Bound() time.Duration { return r.Limit - r.Grace - r.Deferred }
+func (r *Record) Bound() time.Duration {
+	if r.IsUpkeepLate() {
+		return r.Derived
+	}
+	return r.Limit - r.Grace - r.Deferred
+}
 
 // Took returns how long the client took to recover, given that it did so by end. If that exceeds [Record.Bound], Took subtracts the time
 // that the user limit does not cover: Deferred, and the wait for a periodic event such as a lease renewal.
@@ -146,15 +150,23 @@ func (r *Record) Took(end time.Duration) time.Duration {
 	return max(at-r.From-r.Deferred, r.CatchUp)
 }
 
-// LastGaps returns the ways in which the client differed from its baseline in the last 10 s before the limit. It leaves out a gap that
+// LastGaps returns the ways in which the client differed from its baseline just before the limit that it has missed.
+func (r *Record) LastGaps() []Gap {
+	if late := r.lateUpkeep(); len(late) > 0 {
+		return late
+	}
+	return r.gapsBefore(r.Limit)
+}
+
+// gapsBefore returns the ways in which the client differed from its baseline in the last 10 s before a limit. It leaves out a gap that
 // lasted less than half as long as the longest one. If the limit is short, only its second half counts. Otherwise a key that came back
 // after 4 s would be reported as still missing after 10 s.
-func (r *Record) LastGaps() (gaps []Gap) {
+func (r *Record) gapsBefore(limit time.Duration) (gaps []Gap) {
 	// The window exceeds Hold, so a client that has not recovered has a gap in it.
-	window := min(10*time.Second, max(r.Limit/2, 2*Hold))
-	end, lasted, longest := r.From+r.Limit, map[Item]time.Duration{}, time.Duration(0)
+	window := min(10*time.Second, max(limit/2, 2*Hold))
+	end, lasted, longest := r.From+limit, map[Item]time.Duration{}, time.Duration(0)
 	for _, s := range slices.Backward(r.Samples) {
-		length := end - max(s.At, r.From+r.Limit-window)
+		length := end - max(s.At, r.From+limit-window)
 		if length <= 0 {
 			continue
 		}

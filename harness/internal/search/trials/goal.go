@@ -30,6 +30,7 @@ func (r *Run) setGoal(t *trial.Record) {
 	if r.hasPromise() {
 		t.Deferred = r.limitAfterFaults(0) - withoutStart
 		t.Derived = r.trialLimit()
+		t.UserLimit, t.UserLimitOf = r.longestPromise()
 	}
 
 	if t.Changed.Key != "" {
@@ -71,13 +72,29 @@ func (r *Run) limitAfterFaults(least time.Duration) (limit time.Duration) {
 	return limit
 }
 
-// promise returns the user limit for the named fault, if there is one. LoseLeaseBeforeWrite falls back to the limit for LoseLease.
-func (r *Run) promise(fault string) (time.Duration, bool) {
-	_, hasOwnPromise := r.world.LimitsByFault[fault]
-	if fault == "LoseLeaseBeforeWrite" && !hasOwnPromise {
-		fault = "LoseLease"
+// promise returns the user limit for the named fault, if there is one.
+func (r *Run) promise(fault string) (time.Duration, bool) { return r.world.Limit(r.promisedAs(fault)) }
+
+// promisedAs returns the name under which the user sets the limit for a fault. LoseLeaseBeforeWrite falls back to LoseLease.
+func (r *Run) promisedAs(fault string) string {
+	if fault == "LoseLeaseBeforeWrite" && r.world.LimitsByFault[fault] == 0 {
+		return "LoseLease"
 	}
-	return r.world.Limit(fault)
+	return fault
+}
+
+// longestPromise returns the user limit that decides the trial, and the kind of fault if the limit is for that kind alone. The limit is
+// zero if a fault without a user limit allows more time.
+func (r *Run) longestPromise() (limit time.Duration, of string) {
+	longest := slices.MaxFunc(r.world.Faults(), func(a, b Fault) int {
+		return cmp.Compare(r.limitAfter(a.Name, 0), r.limitAfter(b.Name, 0))
+	})
+	name := r.promisedAs(longest.Name)
+	if own := r.world.LimitsByFault[name]; own > 0 {
+		return own, name
+	}
+	limit, _ = r.promise(name)
+	return limit, ""
 }
 
 func (r *Run) hasPromise() bool {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clause"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -22,6 +23,7 @@ type Result struct {
 	Recovery, Bound, Waited     time.Duration
 	MaxStaleness, Wall, Virtual time.Duration
 
+	Limits   []clause.Answer
 	Harm     *judge.Harm
 	Record   *record.Record
 	Digest   string

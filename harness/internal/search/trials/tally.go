@@ -87,6 +87,7 @@ func (t *tally) result() *Result {
 	r.Virtual = worst.Virtual
 	r.Recovery = worst.Recovery
 	r.Bound = worst.Bound
+	r.Limits = worst.Limits
 	r.Waited = worst.Waited
 	r.MaxStaleness = worst.MaxStaleness
 
