@@ -63,7 +63,7 @@ func (s sign) String() string {
 // survey is what a service's source shows about its use of etcd.
 type survey struct {
 	signs  []sign
-	config string // the file and line of the first clientv3.Config, or ""
+	config string // the file and line of the first use of one of clientBuilders, or ""
 }
 
 // surveyService parses the Go files below root that import one of etcd's packages, except for tests.
@@ -131,7 +131,10 @@ func signsIn(file *ast.File, where func(ast.Node) string) (signs []sign) {
 	return signs
 }
 
-// noteConfig looks for a literal of clientv3.Config in a file.
+// clientBuilders are the names in package clientv3 that show that code builds its own client.
+var clientBuilders = []string{"Config", "ConfigSpec", "New", "NewClientConfig", "NewFromURL", "NewFromURLs"}
+
+// noteConfig looks for one of clientBuilders in a file.
 func (s *survey) noteConfig(file *ast.File, where func(ast.Node) string) {
 	i := slices.IndexFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(etcdClient) })
 	if i < 0 || s.config != "" {
@@ -143,8 +146,8 @@ func (s *survey) noteConfig(file *ast.File, where func(ast.Node) string) {
 	}
 
 	for node := range ast.Preorder(file) {
-		literal, isLiteral := node.(*ast.CompositeLit)
-		if isLiteral && literal.Type != nil && types.ExprString(literal.Type) == importName+".Config" {
+		selector, isSelector := node.(*ast.SelectorExpr)
+		if isSelector && types.ExprString(selector.X) == importName && slices.Contains(clientBuilders, selector.Sel.Name) {
 			s.config = where(node)
 			return
 		}

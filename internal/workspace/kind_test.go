@@ -41,8 +41,17 @@ func TestInitGuessesTheKind(t *testing.T) {
 			map[string]string{"shop/a.go": calling("etcd.New(etcd.Config{})")},
 			"harness.UnwrittenSettings(config)", "(?s)--kind \\S+\n\nCreated.*write the function Client, .* in a.go:4",
 		},
+		"a variable of the config's type": {
+			map[string]string{"shop/a.go": calling("var config etcd.Config")}, "c.Client = Client", "function Client, .* in a.go:4",
+		},
+		"a constructor without a config": {
+			map[string]string{"shop/a.go": calling("etcd.NewFromURLs(urls)")}, "c.Client = Client", "function Client, .* in a.go:4",
+		},
+		"a config from another package": {
+			map[string]string{"shop/a.go": calling("etcd.New(settings.Etcd())")}, "c.Client = Client", "function Client, .* in a.go:4",
+		},
 		"a library gets the recommended settings": {
-			map[string]string{"shop/a.go": calling("c.Watch(ctx, k)")},
+			map[string]string{"shop/a.go": calling("etcd.NewWatcher(c).Watch(ctx, k)")},
 			"\tc.Client = harness.RecommendedSettings\n", "list its keys.\n  2",
 		},
 	} {
