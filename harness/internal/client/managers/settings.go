@@ -1,6 +1,7 @@
 package managers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -29,15 +30,15 @@ const connectTimeout = 20 * time.Second
 var ErrUnwrittenSettings = errors.New("write the function Client in stormwatch/main.go: it must apply the settings of your service's " +
 	"etcd client")
 
-// SettingsUse records whether the code under test has made a request with settings that the user has not chosen. Code that builds its own
-// client from the endpoints makes no such request.
+// SettingsUse records whether the code under test has used settings that the user has not chosen, by making a request with them or by
+// building a client from them. Code that builds its own client from the endpoints does neither.
 type SettingsUse struct {
 	Implicit  atomic.Bool // the user has given no settings, so the client had the recommended ones
 	Unwritten atomic.Bool // the user's function has called [MarkUnwritten]
 }
 
 // Configure completes a configuration that has endpoints and credentials. It applies the user's own settings or, if own is nil, the
-// recommended ones. Requests with settings that the user has not chosen are recorded in use, unless use is nil.
+// recommended ones. Any use of settings that the user has not chosen is recorded in use, unless use is nil.
 func Configure(config clientv3.Config, own func(*clientv3.Config), t bound.Timing, use *SettingsUse) clientv3.Config {
 	if config.Username != "" {
 		config.DialTimeout = loginDialTimeout
@@ -51,9 +52,9 @@ func Configure(config clientv3.Config, own func(*clientv3.Config), t bound.Timin
 	switch {
 	case use == nil:
 	case own == nil:
-		addDialOption(&config, grpc.WithStatsHandler(requestFlag{&use.Implicit}))
+		flagUse(&config, &use.Implicit)
 	case slices.Contains(config.DialOptions, grpc.DialOption(unwrittenMark{})):
-		addDialOption(&config, grpc.WithStatsHandler(requestFlag{&use.Unwritten}))
+		flagUse(&config, &use.Unwritten)
 	}
 	return config
 }
@@ -82,6 +83,24 @@ func addDialOption(config *clientv3.Config, option grpc.DialOption) {
 	config.DialOptions = append(slices.Clip(config.DialOptions), option)
 }
 
+// flagUse arranges that isUsed is set when the code under test uses config. The flag is in two fields, because code that builds a client
+// from config may replace one of them, and still keep the keepalive.
+func flagUse(config *clientv3.Config, isUsed *atomic.Bool) {
+	addDialOption(config, grpc.WithStatsHandler(requestFlag{isUsed}))
+	config.Context = creationFlag{cmp.Or(config.Context, context.Background()), isUsed}
+}
+
+// creationFlag is a context that sets a flag when clientv3.New derives a client's context from it.
+type creationFlag struct {
+	context.Context
+	isSet *atomic.Bool
+}
+
+func (f creationFlag) Done() <-chan struct{} {
+	f.isSet.Store(true)
+	return f.Context.Done()
+}
+
 // requestFlag is a gRPC stats handler that sets a flag at each request. A login does not count, because clientv3 logs in even if the code
 // never uses the client.
 type requestFlag struct{ isSet *atomic.Bool }
@@ -100,6 +119,10 @@ func (requestFlag) HandleConn(context.Context, stats.ConnStats)                 
 // Connect creates a client. With a password, that blocks until a member answers, and fails when ctx ends or the timeout has passed. Neither
 // affects the finished client, which the code may still need in order to revoke a lease while it stops.
 func Connect(ctx context.Context, config clientv3.Config, timeout time.Duration) (*clientv3.Client, error) {
+	// The code under test may never use this client, so creating it must not count as a use of the settings.
+	if flag, ok := config.Context.(creationFlag); ok {
+		config.Context = flag.Context
+	}
 	if config.Username == "" {
 		return clientv3.New(config)
 	}
