@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
@@ -39,11 +40,14 @@ func isRecommended(settings func(*clientv3.Config)) bool {
 const settingsAdvice = "set the candidate's Client to a function that applies your service's settings, or for a library add the line " +
 	"c.Client = harness.RecommendedSettings"
 
-// implicitSettings is the note on a run that did better with the recommended settings than it does with clientv3's defaults.
-var implicitSettings = record.Verdict{
-	Check: runstate.Start.String(), Outcome: record.Skipped, Rule: rule.Untested, Finding: "implicit settings",
-	Evidence: "your service's settings of its etcd client: the run relied on a keepalive or a cap on the backoff that Stormwatch has " +
-		"added, and that clientv3 lacks by default; " + settingsAdvice,
+// implicitSettings is the finding of the note on a run that is not known to do as well with clientv3's defaults.
+const implicitSettings = "implicit settings"
+
+func (r *Result) noteImplicitSettings(observation string) {
+	r.Verdicts = append(r.Verdicts, record.Verdict{
+		Check: runstate.Start.String(), Outcome: record.Skipped, Rule: rule.Untested, Finding: implicitSettings,
+		Evidence: "your service's settings of its etcd client: " + observation,
+	})
 }
 
 // executeWithSettings runs a scenario, and notes in the result whether the code has relied on settings that the user has not chosen.
@@ -58,12 +62,11 @@ func executeWithSettings(ctx context.Context, e Engine, s Scenario, c Candidate,
 	}
 	r := executeWithLock(ctx, e, s, observed, o, func(c Candidate) *Result { return executeKind(ctx, e, s, c, o) })
 
-	hasVerdict := r.Outcome == record.Passed || r.Outcome == record.Failed
 	switch {
 	case use.Unwritten.Load():
 		r.withdraw(record.NotJudged, managers.ErrUnwrittenSettings.Error())
 		r.Usage = true
-	case !use.Implicit.Load() || !hasVerdict:
+	case !use.Implicit.Load() || !r.hasVerdict():
 	// No trial silences a connection, and the longest outage of a trial lasts 7 s. gRPC's own backoff then costs a few seconds, which only
 	// the user's own limit can notice.
 	case s.isSeriesFor(c):
@@ -99,12 +102,11 @@ func endedAfterPing(c delivery.Connection) bool {
 	})
 }
 
-// compareWithDefaults repeats the run r with clientv3's default settings. It adds the note implicitSettings to r if the repetition fails
-// a check that r has not failed. If the repetition gives no verdict, a pass becomes not judged.
+// compareWithDefaults repeats the run r with clientv3's default settings. It adds the note implicitSettings to r if the repetition has a
+// problem that r does not have, or gives no verdict.
 func compareWithDefaults(ctx context.Context, e Engine, s Scenario, c Candidate, o Options, r *Result) {
-	// A session of the lab cannot be repeated.
 	if isLab := o.OnWorkloadChange != nil; isLab {
-		r.Verdicts = append(r.Verdicts, implicitSettings)
+		r.noteImplicitSettings("Stormwatch's keepalive or cap on the backoff may have helped, and the lab cannot repeat a session")
 		return
 	}
 
@@ -115,26 +117,37 @@ func compareWithDefaults(ctx context.Context, e Engine, s Scenario, c Candidate,
 	plain := Execute(ctx, e, s, c, o)
 	r.Wall += plain.Wall
 
-	isOtherCheck := func(check string) bool { return !slices.Contains(r.FailedChecks(), check) }
+	isOtherProblem := func(v record.Verdict) bool {
+		isSame := func(w record.Verdict) bool {
+			return v.Check == w.Check && rank.NarrowestEntry(v) == rank.NarrowestEntry(w)
+		}
+		return !slices.ContainsFunc(r.Failed(), isSame)
+	}
 	switch {
-	case plain.Outcome == record.NotJudged && r.Outcome == record.Passed:
-		r.withdraw(record.NotJudged, "a repetition with clientv3's default settings gave no verdict; "+settingsAdvice+"\n"+plain.Cause)
-		r.Stalled = plain.Stalled
-	case slices.ContainsFunc(plain.FailedChecks(), isOtherCheck):
-		r.Verdicts = append(r.Verdicts, implicitSettings)
+	case !plain.hasVerdict():
+		r.noteImplicitSettings("a repetition with clientv3's defaults gave no verdict: " + rank.Headline(plain.Cause))
+		if r.Outcome == record.Passed {
+			r.Stalled = plain.Stalled
+		}
+	case slices.ContainsFunc(plain.Failed(), isOtherProblem):
+		r.noteImplicitSettings("the run failed with clientv3's defaults, in a way that it did not with Stormwatch's recommended settings")
 	}
 }
 
-// RequireChosenSettings makes r not judged if it has no new failure, but has relied on settings that the user has not chosen. Call it after
-// setting Known, because a known failure would otherwise hide that.
+func (r *Result) hasVerdict() bool { return r.Outcome == record.Passed || r.Outcome == record.Failed }
+
+// RequireChosenSettings makes r not judged if it has no new failure, but may have relied on settings that the user has not chosen. Call it
+// after setting Known, because a known failure would otherwise hide that.
 func (r *Result) RequireChosenSettings() {
 	isAccepted := r.Outcome == record.Passed || r.Known
-	if isAccepted && r.hasReliedOnOurSettings() {
-		r.withdraw(record.NotJudged, "not tested: "+implicitSettings.Evidence)
+	if i := slices.IndexFunc(r.Verdicts, isSettingsNote); isAccepted && i >= 0 {
+		r.withdraw(record.NotJudged, "not tested: "+r.Verdicts[i].Evidence+"; "+settingsAdvice)
 		r.Known = false
 	}
 }
 
 func (r *Result) hasReliedOnOurSettings() bool {
-	return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Finding == implicitSettings.Finding })
+	return slices.ContainsFunc(r.Verdicts, isSettingsNote)
 }
+
+func isSettingsNote(v record.Verdict) bool { return v.Finding == implicitSettings }

@@ -2,6 +2,9 @@ package harness_test
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,8 +14,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 const settingsKey = "/config/limit"
@@ -37,6 +42,24 @@ func watchWithOwnClient(ctx context.Context, handed *clientv3.Client) error {
 	}
 	defer client.Close()
 	return watchSettingsKey(ctx, client)
+}
+
+// withOwnDialOptions makes the code of c build its client from Stormwatch's configuration, but without the dial options.
+func withOwnDialOptions(c harness.Candidate) harness.Candidate {
+	c.New = func(s harness.Setup) (harness.Manager, error) {
+		follow := func(ctx context.Context, target harness.Target, _ func(harness.View)) error {
+			config := s.ClientConfig()(target)
+			config.DialOptions = target.DialOptions
+			client, err := clientv3.New(config)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			return watchSettingsKey(ctx, client)
+		}
+		return harness.Mirror{FollowTarget: follow}.New(s)
+	}
+	return c
 }
 
 func settingsCandidate(run func(context.Context, *clientv3.Client) error, settings func(*clientv3.Config)) harness.Candidate {
@@ -104,6 +127,93 @@ func TestKnownFailureDoesNotHideOurSettings(t *testing.T) {
 	r = harness.Execute(t.Context(), virtual.New(t, 1), needsKeepalive, c, harness.Options{Seed: 1, Known: "end state"})
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 	require.False(t, r.Known)
+}
+
+func TestKnownProblemOfTheSameCheckHidesNothing(t *testing.T) {
+	testutil.SkipIfShort(t)
+	s, err := schedule.Parse("cluster alpha 3; watch alpha/leader; 5s for 30s HangDisk(alpha/leader); 50s for 60s HalfOpen(alpha/watched)")
+	require.NoError(t, err)
+	execute := func(settings func(*clientv3.Config)) *harness.Result {
+		c := settingsCandidate(watchSettingsKey, settings)
+		return harness.Execute(t.Context(), virtual.New(t, 1), s.Scenario("two-faults"), c, harness.Options{Seed: 1, Known: "stale-watch"})
+	}
+
+	r := execute(harness.RecommendedSettings)
+	require.True(t, r.Known, r.String())
+
+	r = execute(nil)
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "failed with clientv3's defaults")
+}
+
+func TestRepetitionWithoutVerdictConfirmsNothing(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for name, checkErr := range map[string]error{"a pass": nil, "a known failure": context.Canceled} {
+		t.Run(name, func(t *testing.T) {
+			isRepetition := false
+			s := needsKeepalive
+			s.Body = func(w *harness.World) {
+				if isRepetition {
+					w.Abort(errors.New("no space left"))
+				}
+				isRepetition = true
+				needsKeepalive.Body(w)
+			}
+			c := settingsCandidate(watchSettingsKey, nil)
+			c.Check = func(context.Context, string, *clientv3.Client) error { return checkErr }
+
+			r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1, Known: "end state"})
+			require.Equal(t, record.NotJudged, r.Outcome, r.String())
+			require.Regexp(t, "gave no verdict.*no space left.*RecommendedSettings", r.Cause)
+		})
+	}
+}
+
+func TestOwnDialOptionsDoNotHideOurSettings(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for cause, settings := range map[string]func(*clientv3.Config){
+		"RecommendedSettings":       nil,
+		"write the function Client": harness.UnwrittenSettings,
+	} {
+		t.Run(cause, func(t *testing.T) {
+			c := withOwnDialOptions(settingsCandidate(watchSettingsKey, settings))
+			r := harness.Execute(t.Context(), virtual.New(t, 1), needsKeepalive, c, harness.Options{Seed: 1})
+			require.Equal(t, record.NotJudged, r.Outcome, r.String())
+			require.Contains(t, r.Cause, cause)
+		})
+	}
+}
+
+func TestLabNeedsChosenSettingsWithoutRepeating(t *testing.T) {
+	testutil.SkipIfShort(t)
+	options := harness.Options{Seed: 1, OnWorkloadChange: func(what string) {}}
+	r := harness.Execute(t.Context(), virtual.New(t, 1), needsKeepalive, settingsCandidate(watchSettingsKey, nil), options)
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "the lab cannot repeat a session")
+}
+
+func TestTrialsAreRepeatedOnlyUnderALimit(t *testing.T) {
+	testutil.SkipIfShort(t)
+	all := scenarios.All()
+	trials := all[slices.IndexFunc(all, func(s harness.Scenario) bool { return s.Name == "request-faults" })]
+
+	for limit, want := range map[time.Duration]record.Outcome{0: record.Passed, time.Minute: record.NotJudged} {
+		t.Run(limit.String(), func(t *testing.T) {
+			c := settingsCandidate(watchSettingsKey, nil)
+			c.Within.Any = limit
+			newManager := c.New
+			c.New = func(s harness.Setup) (harness.Manager, error) {
+				if s.ClientConfig()(harness.Target{}).DialKeepAliveTime == 0 {
+					return nil, errors.New("this client fails with clientv3's defaults")
+				}
+				return newManager(s)
+			}
+
+			r := harness.Execute(t.Context(), virtual.New(t, 1), trials, c, harness.Options{Seed: 1, Trials: 1})
+			require.Equal(t, want, r.Outcome, r.String())
+			require.Equal(t, limit > 0, strings.Contains(r.Cause, "failed with clientv3's defaults"), r.Cause)
+		})
+	}
 }
 
 func TestRecommendedSettingsFollowTheTiming(t *testing.T) {
