@@ -28,7 +28,7 @@ type Outcome struct {
 	Retryable bool
 	// Advice is what the user can do about a stalled run. Its first line is the same for all stalls of one kind.
 	Advice string
-	// NeedsSettings means that the run is skipped because it passes only with client settings that the user has not chosen.
+	// NeedsSettings means that the run is skipped because it has passed only with client settings that the user has not chosen.
 	NeedsSettings bool
 	// Unpruned means that the search must still make the runs that resemble this failed run.
 	Unpruned bool
