@@ -123,6 +123,26 @@ func TestGateBuildsTheBaselineWithAChangedAdapter(t *testing.T) {
 	require.Contains(t, output, "undefined: cache.Track")
 }
 
+func TestAddedCandidateHidesNoRegressionOfAnother(t *testing.T) {
+	testutil.Long(t)
+	g := newGateway(t, strings.NewReplacer())
+	g.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS="}
+	const list = "cli.Main(cli.Catalogue{Candidates: []harness.Candidate{mine"
+	adapter := strings.Replace(trafficAdapter, "Keys(nil)", `Keys(map[string]string{"/services/a": "1"})`, 1)
+	before := strings.Replace(adapter, list, "mine.Client = harness.RecommendedSettings\n"+list, 1)
+	writeFiles(t, g.dir, map[string]string{exampleFile: before})
+	g.run(0, commitAll)
+
+	// The change drops the keepalive of mine, and adds a candidate that has the same problem.
+	const change = "mine.Client = func(*clientv3.Config) {}\nsecond := mine\nsecond.Name = `second`\n"
+	after := strings.Replace(adapter, list, change+list+", second", 1)
+	writeFiles(t, g.dir, map[string]string{exampleFile: after})
+	output := g.run(1, "go build -o ../../mine ./mine && ../../mine run --against HEAD half-open-connection 2>&1")
+
+	require.Contains(t, output, "[mine] 1 new problem, 0 old")
+	require.Contains(t, output, "[second] 0 new problems, 1 old")
+}
+
 // The baseline of the service holds a mutex while it sleeps, and enters a busy loop once its watch has ended. One second after the watch
 // ends, it reads and watches again. The change under test raises that second to an hour, which the comparison must detect. All these sleeps
 // are in the service, and pass in virtual time.

@@ -46,6 +46,8 @@ type Build struct {
 
 	// usesTodaysAdapter is set if the commit is compiled with the adapter of the working tree instead of its own.
 	usesTodaysAdapter bool
+	// adapted is the same commit with today's adapter, or nil if no manager needs that or it does not compile.
+	adapted *Build
 
 	// mayReplay is set if Path is a plain build of a commit, and a replay build of that commit may be compiled when a run needs one.
 	mayReplay  bool
@@ -124,14 +126,15 @@ func Open(ctx context.Context, name string, self Self, out io.Writer) (builds ma
 	if err != nil {
 		return nil, nil, err
 	}
-	if !slices.ContainsFunc(self.Managers, func(m Manager) bool { return b.has("managers", m.Name) }) {
+	if !slices.ContainsFunc(self.Managers, func(m Manager) bool { return b.buildFor(m).has("managers", m.Name) }) {
 		oldNames := rank.Names(b.lists["managers"], func(e entry) string { return e.Name })
 		return nil, nil, fmt.Errorf("it has no manager %s, only %s", self.Managers[0].Name, oldNames)
 	}
 
 	builds = map[string]*Build{}
 	for _, m := range self.Managers {
-		old, isFound := b.manager(m.Name)
+		from := b.buildFor(m)
+		old, isFound := from.manager(m.Name)
 		switch {
 		case !isFound:
 			b.note(out, fmt.Sprintf("the old build has no manager %s, so all its problems count as new", m.Name))
@@ -141,8 +144,8 @@ func Open(ctx context.Context, name string, self Self, out io.Writer) (builds ma
 		}
 		// A Build remembers the keys, the watches and the problems of its manager, so managers cannot share one.
 		builds[m.Name] = &Build{
-			Name: b.Name, Path: b.Path, Commit: b.Commit, lists: b.lists, workloads: old.Workloads, mismatch: b.mismatch,
-			usesTodaysAdapter: b.usesTodaysAdapter, mayReplay: b.mayReplay,
+			Name: from.Name, Path: from.Path, Commit: from.Commit, lists: from.lists, workloads: old.Workloads, mismatch: from.mismatch,
+			usesTodaysAdapter: from.usesTodaysAdapter, mayReplay: from.mayReplay,
 		}
 	}
 	return builds, b.notes, nil
@@ -202,6 +205,9 @@ func openProgram(ctx context.Context, name string, self Self, out io.Writer) (*B
 
 // note prints a caveat, and keeps it for the GitHub job summary.
 func (b *Build) note(out io.Writer, text string) {
+	if slices.Contains(b.notes, text) { // the two builds of a commit may have the same caveat
+		return
+	}
 	b.notes = append(b.notes, text)
 	fmt.Fprintln(out, "note:", text)
 }

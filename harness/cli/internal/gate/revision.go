@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
@@ -18,13 +19,21 @@ func buildCommit(ctx context.Context, commit string, self Self, out io.Writer) (
 	b := &Build{Name: commit[:ShortHash], Commit: commit, mayReplay: self.MayReplay && !self.Replays}
 	notes, err := b.prepare(ctx, self, out)
 
-	// If the commit's adapter cannot run what today's adapter runs, every old problem of the service would look new.
-	if missing := b.missingFromAdapter(self); err == nil && missing != "" {
-		lack := "the commit's adapter lacks " + missing
+	// If the commit's adapter cannot run a manager that today's adapter runs, every old problem of that manager would look new.
+	var missing, managers []string
+	for _, m := range self.Managers {
+		if what := b.missingFromAdapter(m); what != "" {
+			missing = append(missing, what)
+			managers = append(managers, m.Name)
+		}
+	}
+	if err == nil && len(missing) > 0 {
+		lack := "the commit's adapter lacks " + strings.Join(missing, " and ")
 		adapted := &Build{Name: b.Name, Commit: commit, mayReplay: b.mayReplay, usesTodaysAdapter: true}
 		if adaptedNotes, err := adapted.prepare(ctx, self, out); err == nil {
-			b = adapted
-			notes = append([]string{lack + ", so the old build has today's adapter"}, adaptedNotes...)
+			b.adapted = adapted
+			notes = append(notes, lack+", so the old build has today's adapter for "+strings.Join(managers, ", "))
+			notes = append(notes, adaptedNotes...)
 		} else if ctx.Err() == nil {
 			notes = append(notes, fmt.Sprintf("%s, and today's adapter cannot take its place, so old problems may look new; "+
 				"change the adapter and the code under test in separate steps: %v", lack, err))
@@ -38,6 +47,9 @@ func buildCommit(ctx context.Context, commit string, self Self, out io.Writer) (
 		return nil, fmt.Errorf("%w\nName another revision, or a program that you have built from the old code", err)
 	}
 	fmt.Fprintln(out, "the old build is", b.Path)
+	if b.adapted != nil {
+		fmt.Fprintln(out, "the old build with today's adapter is", b.adapted.Path)
+	}
 	return b, nil
 }
 
@@ -59,21 +71,27 @@ func (b *Build) prepare(ctx context.Context, self Self, out io.Writer) (notes []
 	return notes, nil
 }
 
-// missingFromAdapter returns a phrase that names a manager under test, or one of its workloads, if the baseline lacks it. Otherwise it
-// returns "".
-func (b *Build) missingFromAdapter(self Self) string {
-	for _, m := range self.Managers {
-		old, isFound := b.manager(m.Name)
-		if !isFound {
-			return "the manager " + m.Name
-		}
-		for _, workload := range m.Workloads {
-			if !slices.Contains(old.Workloads, workload) {
-				return "the workload " + workload
-			}
+// missingFromAdapter returns a phrase that names the manager, or one of its workloads, if the baseline lacks it. Otherwise it returns "".
+func (b *Build) missingFromAdapter(m Manager) string {
+	old, isFound := b.manager(m.Name)
+	if !isFound {
+		return "the manager " + m.Name
+	}
+	for _, workload := range m.Workloads {
+		if !slices.Contains(old.Workloads, workload) {
+			return "the workload " + workload
 		}
 	}
 	return ""
+}
+
+// buildFor returns the build that a manager is compared with. That is the one with the commit's own adapter whenever possible, because a
+// regression in today's adapter would be in both builds, and so count as old.
+func (b *Build) buildFor(m Manager) *Build {
+	if b.adapted != nil && b.missingFromAdapter(m) != "" {
+		return b.adapted
+	}
+	return b
 }
 
 func (b *Build) compile(ctx context.Context, replays bool, out io.Writer) (path string, notes []string, err error) {
