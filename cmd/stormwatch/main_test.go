@@ -56,6 +56,17 @@ func TestInstalledCommandRefusesTheFolderOfInit(t *testing.T) {
 
 func TestEveryStockCandidateIsBuiltIn(t *testing.T) {
 	for _, c := range catalogue().Candidates {
-		require.True(t, c.BuiltIn, "run would test %s by default, in place of reference", c.Name)
+		require.Equal(t, c.Name, c.BuiltInName, "run would test %s by default, in place of reference", c.Name)
 	}
+}
+
+func TestRenamedBuiltInCandidateIsTestedByDefault(t *testing.T) {
+	c := catalogue()
+	renamed := c.Candidates[0]
+	renamed.Name = "renamed"
+	c.Candidates = append(c.Candidates, renamed)
+
+	output, _ := runCommand(t.Context(), c, "run", "--help")
+
+	require.Contains(t, strings.Join(strings.Fields(output), " "), "(default: renamed, if there is no program)")
 }

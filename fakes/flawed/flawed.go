@@ -62,7 +62,7 @@ func (r row) candidate() harness.Candidate {
 		r.design = sound
 	}
 	c := harness.Candidate{
-		Name: r.name, Summary: r.summary, Caught: r.caught, Proof: r.proof, BuiltIn: true,
+		Name: r.name, Summary: r.summary, Caught: r.caught, Proof: r.proof, BuiltInName: r.name,
 		New: r.newManager, Timing: r.intervals, Workloads: r.workloads, Kinds: r.kinds,
 	}
 	if r.late != "" {

@@ -157,7 +157,7 @@ func (o owner) candidate() harness.Candidate {
 		}
 	}
 	c.Summary, c.Proof, c.Late = o.summary, o.proof, o.late
-	c.BuiltIn = true
+	c.BuiltInName = c.Name
 	if o.proof != "" {
 		c.Caught = "one owner"
 	}

@@ -30,7 +30,7 @@ func Shapes() []harness.Candidate {
 	var all []harness.Candidate
 	for _, r := range shapeTable() {
 		all = append(all, harness.Candidate{
-			Name: r.name, Summary: r.summary, New: r.newManager, Workloads: []*harness.Workload{services.Workload()}, BuiltIn: true,
+			Name: r.name, Summary: r.summary, New: r.newManager, Workloads: []*harness.Workload{services.Workload()}, BuiltInName: r.name,
 			Timing: func(bound.Manager) bound.Manager { return r.timing }, NoCredentials: r.noCredentials, OneEndpoint: r.oneEndpoint,
 		})
 	}

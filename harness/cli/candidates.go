@@ -17,7 +17,10 @@ func candidateName(m harness.Candidate) string { return m.Name }
 
 // ownCandidates returns the candidates that make up the user's service: all that are not built in, and have no known bug.
 func (c Catalogue) ownCandidates() []harness.Candidate {
-	return slices.DeleteFunc(slices.Clone(c.Candidates), func(m harness.Candidate) bool { return m.BuiltIn || m.Caught != "" })
+	return slices.DeleteFunc(slices.Clone(c.Candidates), func(m harness.Candidate) bool {
+		isBuiltIn := m.BuiltInName != "" && m.BuiltInName == m.Name
+		return isBuiltIn || m.Caught != ""
+	})
 }
 
 // defaultNames returns the names of the candidates that are tested without --manager. These are the user's own candidates or, in a

@@ -34,8 +34,8 @@ func writeKnown(t *testing.T, text string) {
 
 func TestDefaultCandidatesAreTheUsersOwn(t *testing.T) {
 	keys, locks := []*harness.Workload{{Name: "keys"}}, []*harness.Workload{{Name: "locks"}}
-	reference := harness.Candidate{Name: "reference", Workloads: keys, BuiltIn: true}
-	sound := harness.Candidate{Name: "sound", Workloads: keys, BuiltIn: true}
+	reference := harness.Candidate{Name: "reference", Workloads: keys, BuiltInName: "reference"}
+	sound := harness.Candidate{Name: "sound", Workloads: keys, BuiltInName: "sound"}
 	broken := harness.Candidate{Name: "broken", Workloads: keys, Caught: "freshness"}
 	service := Catalogue{Candidates: []harness.Candidate{
 		reference, {Name: "cache", Workloads: keys}, broken, {Name: "election", Workloads: locks},
