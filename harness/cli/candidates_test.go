@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -225,4 +227,32 @@ func TestSoakRefusesAFolderOfOtherCandidates(t *testing.T) {
 	}
 	got := callInterrupted(t, "soak --resume --plain --out one")
 	require.Contains(t, got.stderr, "testing the Go manager polling, which soak.json names\nleft out: watching")
+}
+
+func TestSoakFirstContinuesAfterAKnownFailure(t *testing.T) {
+	testutil.SkipIfShort(t)
+	useTwoCandidates(t)
+	writeKnown(t, "freshness: HangDisk on the watched leader")
+	callLine(t, "soak --seeds 4-5 --for 2h --manager watching,polling --plain --explain=false --out night")
+
+	// Both runs of watching get the same problem. The first was shrunk to the known cause, and the time ran out before the second was.
+	const runsFile = "night/watching/runs.jsonl"
+	var edited bytes.Buffer
+	for text := range strings.Lines(readText(t, runsFile)) {
+		var l soak.Line
+		require.NoError(t, json.Unmarshal([]byte(text), &l))
+		l.Outcome = record.Failed
+		l.Failed = []soak.Failure{{Check: "freshness", Diagnosis: "stale-watch"}}
+		l.Elapsed = float64(time.Hour.Milliseconds())
+		if l.Seed == 4 {
+			l.Explained = []soak.Explained{{Check: "freshness", Kind: "HangDisk on the watched leader"}}
+		}
+		require.NoError(t, json.NewEncoder(&edited).Encode(l))
+	}
+	require.NoError(t, os.WriteFile(runsFile, edited.Bytes(), 0o600))
+
+	got := callLine(t, "soak --resume --first --plain --known known.txt --out night")
+
+	require.Contains(t, got.stdout, "0 new problems, 1 known")
+	require.Contains(t, got.stdout, "soak of polling on virtual", got.stderr)
 }

@@ -82,7 +82,7 @@ func (f *soakFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	return errors.Join(errs...)
 }
 
-// runSoaks runs the soaks one after the other, and returns their results. If --first ends a soak, the later ones have no result.
+// runSoaks runs the soaks one after the other, and returns their results. With --first, those after a new failure have none.
 func runSoaks(cmd *cobra.Command, c Catalogue, soaks []*clientSoak, saver *saver) ([]soakResult, error) {
 	first := soaks[0]
 	if err := prepareEngines(cmd, first.engines); err != nil {
@@ -100,7 +100,7 @@ func runSoaks(cmd *cobra.Command, c Catalogue, soaks []*clientSoak, saver *saver
 		s.worker = worker
 		s.saver = saver
 		runErrs = append(runErrs, s.runSeeds(cmd))
-		if s.isEnough && i+1 < len(soaks) {
+		if s.first && i+1 < len(soaks) && s.hasNewFailure() {
 			fmt.Fprintf(cmd.ErrOrStderr(), "stopped at the first new failure, after %d of %d managers\n", i+1, len(soaks))
 			break
 		}
