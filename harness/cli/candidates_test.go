@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -255,4 +256,27 @@ func TestSoakFirstContinuesAfterAKnownFailure(t *testing.T) {
 
 	require.Contains(t, got.stdout, "0 new problems, 1 known")
 	require.Contains(t, got.stdout, "soak of polling on virtual", got.stderr)
+}
+
+func TestSoakGivesEachNameItsOwnFolder(t *testing.T) {
+	t.Chdir(t.TempDir())
+	names := []string{"api/cache", "api cache", "api-cache", "..", "a,b"}
+	c := catalogue()
+	template := c.Candidates[0]
+	c.Candidates = nil
+	args := strings.Fields("soak --seeds 1-2 --plain --out night")
+	for _, name := range names {
+		template.Name = name
+		c.Candidates = append(c.Candidates, template)
+		args = append(args, "--manager", name)
+	}
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	var output bytes.Buffer
+	Execute(interrupted, c, args, &output, &output)
+
+	files, err := filepath.Glob("night/*/soak.json")
+	require.NoError(t, err)
+	require.Len(t, files, len(names), output.String())
 }

@@ -41,7 +41,11 @@ func (f *clientFlags) addList(cmd *cobra.Command, c Catalogue) {
 	usage := "the `names` of the Go managers to test, see list --managers (default: " + strings.Join(defaults, ", ") +
 		", if there is no program)"
 	cmd.Flags().Func("manager", usage, func(list string) error {
-		f.managers = append(f.managers, strings.Split(list, ",")...)
+		names := []string{list}
+		if !slices.Contains(c.candidateNames(), list) { // a name may contain a comma
+			names = strings.Split(list, ",")
+		}
+		f.managers = append(f.managers, names...)
 		f.manager = f.managers[0]
 		return nil
 	})

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -197,12 +199,18 @@ func (f *soakFlags) resolveClients(cmd *cobra.Command, c Catalogue) ([]runner.Cl
 
 var unsafeFileChars = regexp.MustCompile(`[^\pL\d._-]+`)
 
-// fileNameOf returns a client's title in a form that is safe in the name of a file.
-func fileNameOf(title string) string { return unsafeFileChars.ReplaceAllString(title, "-") }
+// fileNameOf returns a manager's name in a form that is safe as the name of a file. Different names give different results, such as
+// api%2Fcache for "api/cache" and api+cache for "api cache".
+func fileNameOf(name string) string {
+	if name == "." || name == ".." {
+		return strings.ReplaceAll(name, ".", "%2E")
+	}
+	return unsafeFileChars.ReplaceAllStringFunc(name, url.QueryEscape)
+}
 
 // defaultSoakDir returns the directory of a soak without --out.
 func defaultSoakDir(title string, shard soak.Shard) string {
-	dir := "soak-" + fileNameOf(title)
+	dir := "soak-" + unsafeFileChars.ReplaceAllString(title, "-")
 	if !shard.Whole() {
 		dir += fmt.Sprintf("-%d-of-%d", shard.Index, shard.Of)
 	}
