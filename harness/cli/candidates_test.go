@@ -221,10 +221,15 @@ func TestSoakRefusesAFolderOfOtherCandidates(t *testing.T) {
 	callInterrupted(t, soakLine+"--manager polling --out one")
 	callInterrupted(t, soakLine+"--out both")
 
-	for _, flags := range []string{"--out one", "--out both --manager polling --resume", "--out both --manager polling,dying"} {
+	const wantBoth = "both has a soak of the managers polling, watching"
+	for flags, want := range map[string]string{
+		"--out one":                             "one has a soak of one manager",
+		"--out both --manager polling --resume": wantBoth,
+		"--out both --manager polling,dying":    wantBoth,
+	} {
 		got := callLine(t, soakLine+flags)
 		require.Equal(t, exitUsage, got.code, flags)
-		require.Contains(t, got.stderr, "has a soak of other managers", flags)
+		require.Contains(t, got.stderr, want, flags)
 	}
 	got := callInterrupted(t, "soak --resume --plain --out one")
 	require.Contains(t, got.stderr, "testing the Go manager polling, which soak.json names\nleft out: watching")
@@ -279,4 +284,27 @@ func TestSoakGivesEachNameItsOwnFolder(t *testing.T) {
 	files, err := filepath.Glob("night/*/soak.json")
 	require.NoError(t, err)
 	require.Len(t, files, len(names), output.String())
+}
+
+func TestSoakResumesTheManagersInAnyOrder(t *testing.T) {
+	useTwoCandidates(t)
+	callInterrupted(t, "soak --seeds 1-2 --plain --out both")
+
+	got := callInterrupted(t, "soak --resume --plain --manager watching,polling --out both")
+
+	require.Equal(t, exitNotJudged, got.code, got.stderr)
+}
+
+func TestMergeKnowsTheManagerOfASubfolder(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Chdir(t.TempDir()) // in the default catalogue, watching is not among the user's own candidates
+	callLine(t, "soak --seeds 4-5 --manager polling,watching --plain --explain=false --out night")
+	writeKnown(t, "")
+
+	got := callLine(t, "merge night/watching --known known.txt")
+	require.Contains(t, got.stdout, "for --known:\n  [watching] stale-watch\n")
+
+	got = callLine(t, "merge night night/watching")
+	require.Equal(t, 1, strings.Count(got.stdout, "[watching]\n"), got.stdout+got.stderr)
+	require.Contains(t, got.stdout, "soak of watching on virtual: 2 schedules")
 }

@@ -61,6 +61,9 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 			return wrapSoakError(err)
 		}
 		label := c.label(summary.Manager, len(groups))
+		if managerOfSubdir(group[0]) != "" {
+			label.inKnownLines = summary.Manager
+		}
 		for _, note := range notes {
 			fmt.Fprintln(cmd.ErrOrStderr(), label.prefix()+note)
 		}
@@ -131,10 +134,19 @@ func groupByManager(dirs []string) [][]string {
 			add(name, filepath.Join(dir, fileNameOf(name)))
 		}
 		if managers == nil {
-			add("", dir)
+			add(managerOfSubdir(dir), dir)
 		}
 	}
 	return mapSlice(names, func(name string) []string { return groups[name] })
+}
+
+// managerOfSubdir returns the manager whose results are in dir, if dir is part of a soak of several managers. Otherwise it returns "".
+func managerOfSubdir(dir string) string {
+	params, _ := soak.ReadParams(dir) // soak.Merge reports the error
+	if len(params.Managers) == 0 {
+		return ""
+	}
+	return params.Manager
 }
 
 // baselinesOf describes the baselines that the soaks in dirs were compared with. It returns "" if none of them used --against.

@@ -191,8 +191,11 @@ func (f *soakFlags) resolveClients(cmd *cobra.Command, c Catalogue) ([]runner.Cl
 		clients = mapSlice(saved, func(name string) runner.Client { return runner.Client{Name: name} })
 	case choiceErr != nil:
 		return nil, choiceErr
-	case hasOneClient && len(clients) > 1, saved != nil && !slices.Equal(saved, clientNames(clients)):
-		return nil, fmt.Errorf("%s has a soak of other managers: name another directory with --out", f.out)
+	case hasOneClient && len(clients) > 1:
+		return nil, fmt.Errorf("%s has a soak of one manager: name another directory with --out", f.out)
+	case saved != nil && !slices.Equal(slices.Sorted(slices.Values(saved)), slices.Sorted(slices.Values(clientNames(clients)))):
+		return nil, fmt.Errorf("%s has a soak of the managers %s: to resume only one, give its subdirectory to --out; "+
+			"for a new soak, name another directory", f.out, strings.Join(saved, ", "))
 	}
 	return clients, f.announce(cmd, c, clients)
 }
