@@ -121,6 +121,7 @@ func TestFirstStopsBeforeTheNextCandidate(t *testing.T) {
 	got := callLine(t, "run hung-leader --manager watching --manager polling --first")
 	require.Equal(t, exitFailed, got.code, got.stderr)
 	require.Contains(t, got.stdout, "stopped at the first new failure, after 1 of 2 runs")
+	require.NotContains(t, got.stdout, "[polling]")
 
 	got = callLine(t, "soak --seeds 4-5 --manager watching,polling --first --plain --explain=false --out night")
 	require.Equal(t, exitFailed, got.code, got.stderr)
@@ -307,4 +308,14 @@ func TestMergeKnowsTheManagerOfASubfolder(t *testing.T) {
 	got = callLine(t, "merge night night/watching")
 	require.Equal(t, 1, strings.Count(got.stdout, "[watching]\n"), got.stdout+got.stderr)
 	require.Contains(t, got.stdout, "soak of watching on virtual: 2 schedules")
+}
+
+func TestRunProposesKnownLinesInOneBlock(t *testing.T) {
+	testutil.SkipIfShort(t)
+	useTwoCandidates(t)
+
+	got := callLine(t, "run hung-leader --seeds 1-1 --within 100ms")
+
+	require.Equal(t, 1, strings.Count(got.stdout, "To accept the new failures"), got.stdout)
+	require.Regexp(t, `for --known:\n  \[polling\] .*\n  \[watching\] hung-leader: `, got.stdout)
 }

@@ -139,31 +139,39 @@ func NothingTested(results []*harness.Result) error {
 	return fmt.Errorf("nothing was tested, since old problems have ended every run early; first fix “%s”", names)
 }
 
-// PrintKnownLines prints the --known lines that would accept the new failures in results, if there are any. The lines name the candidate,
-// unless it is empty. where names the place to which the user should add them.
-func PrintKnownLines(out io.Writer, results []*harness.Result, candidate, where string) {
-	var all []rank.Failure
-	for _, r := range results {
-		for _, v := range failures(r) {
-			all = append(all, rank.Failure{Verdict: v, Scenario: r.Scenario})
+// PrintKnownLines prints the --known lines that would accept the new failures in the results, if there are any. The lines name the
+// candidate under which their results are listed, unless that name is empty. where names the place to which the user should add them.
+func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, where string) {
+	var entries []rank.KnownEntry
+	var elsewhere []string
+	for _, candidate := range slices.Sorted(maps.Keys(byCandidate)) {
+		var all []rank.Failure
+		for _, r := range byCandidate[candidate] {
+			for _, v := range failures(r) {
+				all = append(all, rank.Failure{Verdict: v, Scenario: r.Scenario})
+			}
+		}
+		for _, e := range rank.ProposeKnown(all) {
+			e.Candidate = candidate
+			entries = append(entries, e)
+		}
+		for _, name := range rank.Elsewhere(all) {
+			elsewhere = append(elsewhere, rank.CandidatePrefix(candidate)+name)
 		}
 	}
-
-	entries := rank.ProposeKnown(all)
 	if len(entries) == 0 {
 		return
 	}
 
 	fmt.Fprintln(out)
-	if names := rank.Elsewhere(all); len(names) > 0 {
-		fmt.Fprintf(out, "Already known in another scenario: %s\n", strings.Join(names, ", "))
+	if len(elsewhere) > 0 {
+		fmt.Fprintf(out, "Already known in another scenario: %s\n", strings.Join(elsewhere, ", "))
 	}
 	if slices.ContainsFunc(entries, rank.KnownEntry.IsOfScenario) {
 		fmt.Fprintln(out, "A line that begins with a scenario accepts its problem only there. For a soak, leave the scenario out.")
 	}
 	fmt.Fprintf(out, "To accept the new failures, add these lines to %s:\n", where)
 	for _, e := range entries {
-		e.Candidate = candidate
 		fmt.Fprintf(out, "  %s\n", e)
 	}
 }
