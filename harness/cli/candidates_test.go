@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -34,8 +37,8 @@ func writeKnown(t *testing.T, text string) {
 
 func TestDefaultCandidatesAreTheUsersOwn(t *testing.T) {
 	keys, locks := []*harness.Workload{{Name: "keys"}}, []*harness.Workload{{Name: "locks"}}
-	reference := harness.Candidate{Name: "reference", Workloads: keys, BuiltIn: true}
-	sound := harness.Candidate{Name: "sound", Workloads: keys, BuiltIn: true}
+	reference := harness.Candidate{Name: "reference", Workloads: keys, BuiltInName: "reference"}
+	sound := harness.Candidate{Name: "sound", Workloads: keys, BuiltInName: "sound"}
 	broken := harness.Candidate{Name: "broken", Workloads: keys, Caught: "freshness"}
 	service := Catalogue{Candidates: []harness.Candidate{
 		reference, {Name: "cache", Workloads: keys}, broken, {Name: "election", Workloads: locks},
@@ -118,6 +121,7 @@ func TestFirstStopsBeforeTheNextCandidate(t *testing.T) {
 	got := callLine(t, "run hung-leader --manager watching --manager polling --first")
 	require.Equal(t, exitFailed, got.code, got.stderr)
 	require.Contains(t, got.stdout, "stopped at the first new failure, after 1 of 2 runs")
+	require.NotContains(t, got.stdout, "[polling]")
 
 	got = callLine(t, "soak --seeds 4-5 --manager watching,polling --first --plain --explain=false --out night")
 	require.Equal(t, exitFailed, got.code, got.stderr)
@@ -218,11 +222,100 @@ func TestSoakRefusesAFolderOfOtherCandidates(t *testing.T) {
 	callInterrupted(t, soakLine+"--manager polling --out one")
 	callInterrupted(t, soakLine+"--out both")
 
-	for _, flags := range []string{"--out one", "--out both --manager polling --resume", "--out both --manager polling,dying"} {
+	const wantBoth = "both has a soak of the managers polling, watching"
+	for flags, want := range map[string]string{
+		"--out one":                             "one has a soak of one manager",
+		"--out both --manager polling --resume": wantBoth,
+		"--out both --manager polling,dying":    wantBoth,
+	} {
 		got := callLine(t, soakLine+flags)
 		require.Equal(t, exitUsage, got.code, flags)
-		require.Contains(t, got.stderr, "has a soak of other managers", flags)
+		require.Contains(t, got.stderr, want, flags)
 	}
 	got := callInterrupted(t, "soak --resume --plain --out one")
 	require.Contains(t, got.stderr, "testing the Go manager polling, which soak.json names\nleft out: watching")
+}
+
+func TestSoakFirstContinuesAfterAKnownFailure(t *testing.T) {
+	testutil.SkipIfShort(t)
+	useTwoCandidates(t)
+	writeKnown(t, "freshness: HangDisk on the watched leader")
+	callLine(t, "soak --seeds 4-5 --for 2h --manager watching,polling --plain --explain=false --out night")
+
+	// Both runs of watching get the same problem. The first was shrunk to the known cause, and the time ran out before the second was.
+	const runsFile = "night/watching/runs.jsonl"
+	var edited bytes.Buffer
+	for text := range strings.Lines(readText(t, runsFile)) {
+		var l soak.Line
+		require.NoError(t, json.Unmarshal([]byte(text), &l))
+		l.Outcome = record.Failed
+		l.Failed = []soak.Failure{{Check: "freshness", Diagnosis: "stale-watch"}}
+		l.Elapsed = float64(time.Hour.Milliseconds())
+		if l.Seed == 4 {
+			l.Explained = []soak.Explained{{Check: "freshness", Kind: "HangDisk on the watched leader"}}
+		}
+		require.NoError(t, json.NewEncoder(&edited).Encode(l))
+	}
+	require.NoError(t, os.WriteFile(runsFile, edited.Bytes(), 0o600))
+
+	got := callLine(t, "soak --resume --first --plain --known known.txt --out night")
+
+	require.Contains(t, got.stdout, "0 new problems, 1 known")
+	require.Contains(t, got.stdout, "soak of polling on virtual", got.stderr)
+}
+
+func TestSoakGivesEachNameItsOwnFolder(t *testing.T) {
+	t.Chdir(t.TempDir())
+	names := []string{"api/cache", "api cache", "api-cache", "..", "a,b"}
+	c := catalogue()
+	template := c.Candidates[0]
+	c.Candidates = nil
+	args := strings.Fields("soak --seeds 1-2 --plain --out night")
+	for _, name := range names {
+		template.Name = name
+		c.Candidates = append(c.Candidates, template)
+		args = append(args, "--manager", name)
+	}
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	var output bytes.Buffer
+	Execute(interrupted, c, args, &output, &output)
+
+	files, err := filepath.Glob("night/*/soak.json")
+	require.NoError(t, err)
+	require.Len(t, files, len(names), output.String())
+}
+
+func TestSoakResumesTheManagersInAnyOrder(t *testing.T) {
+	useTwoCandidates(t)
+	callInterrupted(t, "soak --seeds 1-2 --plain --out both")
+
+	got := callInterrupted(t, "soak --resume --plain --manager watching,polling --out both")
+
+	require.Equal(t, exitNotJudged, got.code, got.stderr)
+}
+
+func TestMergeKnowsTheManagerOfASubfolder(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Chdir(t.TempDir()) // in the default catalogue, watching is not among the user's own candidates
+	callLine(t, "soak --seeds 4-5 --manager polling,watching --plain --explain=false --out night")
+	writeKnown(t, "")
+
+	got := callLine(t, "merge night/watching --known known.txt")
+	require.Contains(t, got.stdout, "for --known:\n  [watching] stale-watch\n")
+
+	got = callLine(t, "merge night night/watching")
+	require.Equal(t, 1, strings.Count(got.stdout, "[watching]\n"), got.stdout+got.stderr)
+	require.Contains(t, got.stdout, "soak of watching on virtual: 2 schedules")
+}
+
+func TestRunProposesKnownLinesInOneBlock(t *testing.T) {
+	testutil.SkipIfShort(t)
+	useTwoCandidates(t)
+
+	got := callLine(t, "run hung-leader --seeds 1-1 --within 100ms")
+
+	require.Equal(t, 1, strings.Count(got.stdout, "To accept the new failures"), got.stdout)
+	require.Regexp(t, `for --known:\n  \[polling\] .*\n  \[watching\] hung-leader: `, got.stdout)
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -82,7 +84,7 @@ func (f *soakFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	return errors.Join(errs...)
 }
 
-// runSoaks runs the soaks one after the other, and returns their results. If --first ends a soak, the later ones have no result.
+// runSoaks runs the soaks one after the other, and returns their results. With --first, those after a new failure have none.
 func runSoaks(cmd *cobra.Command, c Catalogue, soaks []*clientSoak, saver *saver) ([]soakResult, error) {
 	first := soaks[0]
 	if err := prepareEngines(cmd, first.engines); err != nil {
@@ -100,7 +102,7 @@ func runSoaks(cmd *cobra.Command, c Catalogue, soaks []*clientSoak, saver *saver
 		s.worker = worker
 		s.saver = saver
 		runErrs = append(runErrs, s.runSeeds(cmd))
-		if s.isEnough && i+1 < len(soaks) {
+		if s.first && i+1 < len(soaks) && s.hasNewFailure() {
 			fmt.Fprintf(cmd.ErrOrStderr(), "stopped at the first new failure, after %d of %d managers\n", i+1, len(soaks))
 			break
 		}
@@ -189,20 +191,29 @@ func (f *soakFlags) resolveClients(cmd *cobra.Command, c Catalogue) ([]runner.Cl
 		clients = mapSlice(saved, func(name string) runner.Client { return runner.Client{Name: name} })
 	case choiceErr != nil:
 		return nil, choiceErr
-	case hasOneClient && len(clients) > 1, saved != nil && !slices.Equal(saved, clientNames(clients)):
-		return nil, fmt.Errorf("%s has a soak of other managers: name another directory with --out", f.out)
+	case hasOneClient && len(clients) > 1:
+		return nil, fmt.Errorf("%s has a soak of one manager: name another directory with --out", f.out)
+	case saved != nil && !slices.Equal(slices.Sorted(slices.Values(saved)), slices.Sorted(slices.Values(clientNames(clients)))):
+		return nil, fmt.Errorf("%s has a soak of the managers %s: to resume only one, give its subdirectory to --out; "+
+			"for a new soak, name another directory", f.out, strings.Join(saved, ", "))
 	}
 	return clients, f.announce(cmd, c, clients)
 }
 
 var unsafeFileChars = regexp.MustCompile(`[^\pL\d._-]+`)
 
-// fileNameOf returns a client's title in a form that is safe in the name of a file.
-func fileNameOf(title string) string { return unsafeFileChars.ReplaceAllString(title, "-") }
+// fileNameOf returns a manager's name in a form that is safe as the name of a file. Different names give different results, such as
+// api%2Fcache for "api/cache" and api+cache for "api cache".
+func fileNameOf(name string) string {
+	if name == "." || name == ".." {
+		return strings.ReplaceAll(name, ".", "%2E")
+	}
+	return unsafeFileChars.ReplaceAllStringFunc(name, url.QueryEscape)
+}
 
 // defaultSoakDir returns the directory of a soak without --out.
 func defaultSoakDir(title string, shard soak.Shard) string {
-	dir := "soak-" + fileNameOf(title)
+	dir := "soak-" + unsafeFileChars.ReplaceAllString(title, "-")
 	if !shard.Whole() {
 		dir += fmt.Sprintf("-%d-of-%d", shard.Index, shard.Of)
 	}
