@@ -69,8 +69,8 @@ func CandidatePrefix(name string) string {
 	return "[" + name + "] "
 }
 
-// candidateLine matches a line that begins with a candidate.
-var candidateLine = regexp.MustCompile(`^\[ *([^] ][^]]*?) *\]:? *(.*)$`)
+// candidateLine matches a line that begins with a candidate, whose name may itself contain brackets, as in [cache[v2]].
+var candidateLine = regexp.MustCompile(`^\[ *([^] ](?:\[[^]]*\]|[^]])*?) *\]:? *(.*)$`)
 
 // String returns the entry as a line.
 func (e KnownEntry) String() string {

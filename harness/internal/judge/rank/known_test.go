@@ -187,6 +187,8 @@ func TestLineCanNameItsCandidate(t *testing.T) {
 		require.Equal(t, list[:1], ParseKnown([]string{list[0].String()}), line)
 	}
 
+	require.True(t, ParseKnown([]string{"[cache[v2]] close-leak"}).For("cache[v2]").Accepts(failure))
+
 	for _, line := range []string{"[cache]", "[] leaks", "[cache leaks"} {
 		_, err := ReadKnown(line, []string{"calm"})
 		require.ErrorContains(t, err, "names no failure", line)
