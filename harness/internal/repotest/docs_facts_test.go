@@ -44,8 +44,8 @@ func readUnwrapped(t *testing.T, page string) string {
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
 	const foreign = "setvbuf sudo integration CLOCK_BOOTTIME RenewDeadline generateName Cond create_revision kubernetes-server " +
-		"LookupSRV SIGURG NOT_SERVING AutoSyncInterval Dockerfile cert-manager LeaderElector reconcilePods CacheDelegator GuaranteedUpdate " +
-		"GRPC_GO_LOG_SEVERITY_LEVEL ETCD_VERIFY"
+		"LookupSRV SIGURG NOT_SERVING AutoSyncInterval Dockerfile cert-manager LeaderElector reconcilePods CacheDelegator " +
+		"GuaranteedUpdate GRPC_GO_LOG_SEVERITY_LEVEL ETCD_VERIFY"
 	source := strings.Join([]string{
 		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/soak.yaml"),
 		readRepoFile(t, "Makefile"),
