@@ -42,7 +42,8 @@ func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 					`%0A  again: \S+ .*run hung-leader `,
 			},
 			[]string{
-				"## Stormwatch: 1 passed, 1 failed, 0 not judged; 1 new problem, 0 known\n\n### 1. stale-watch: ",
+				"## Stormwatch: 1 passed, 1 failed, 0 not judged; 1 new problem, 0 known\n\nfailover within the derived bound ",
+				": BROKEN in 1 of 1 run, worst ", " (hung-leader)\n\n### 1. stale-watch: ",
 				"| scenario | engine | manager | workload | recovery | bound | verdict |\n",
 				"| hung-leader | virtual | watching |", "| calm | virtual | watching | counters | - | - | passed |\n",
 			},
