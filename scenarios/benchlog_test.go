@@ -35,7 +35,9 @@ type loggedDelivery struct {
 }
 
 func (w *loggingWatcher) candidate() harness.Candidate {
-	return harness.NewClient("logging", w.run, services.Workload())
+	c := harness.NewClient("logging", w.run, services.Workload())
+	c.Client = harness.RecommendedSettings
+	return c
 }
 
 func (w *loggingWatcher) run(ctx context.Context, c *clientv3.Client) error {

@@ -125,7 +125,7 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 			counts: map[string]int{
 				`/hung-leader-disk .*\n.*: stale-watch: .*\n +Fix: .*\n +again: .*hung-leader-disk.*\n +--- FAIL`: 1,
 				`scenarios: \d+ passed, 5 failed, 0 not judged, \d+ skipped`:                                      1,
-				`skipped \(owner-blackholed, standby-takes-over\): `:                                              1,
+				`skipped \(owner-blackholed, standby-takes-over, owner-reloaded\): `:                              1,
 				`not tested \(compacted-then-isolated\): failover`:                                                1,
 				transcript: 0, `etcd-client`: 0, `not tested \(reads-fail`: 0,
 			},

@@ -48,6 +48,7 @@ func (c *plainClient) execute(t *testing.T, seed uint64, s harness.Scenario) *ha
 		keys = nil
 	}
 	candidate := harness.NewClient(c.shape, c.run, harness.Keys(keys))
+	candidate.Client = harness.RecommendedSettings
 	return harness.Execute(t.Context(), virtual.New(t, seed), s, candidate, options(seed, s, candidate, ""))
 }
 

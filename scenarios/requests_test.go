@@ -285,8 +285,10 @@ func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
 	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Positive(t, r.Record.Trial.Grace)
-	require.Equal(t, sound.Within.Any, r.Bound)
+	require.Equal(t, sound.Within.Any, r.Record.Trial.Bound())
 	require.LessOrEqual(t, r.Recovery, r.Bound)
+	unlimited := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", managerByName(t, "sound"))
+	require.Equal(t, unlimited.Recovery, r.Recovery, "a limit changes no measurement")
 
 	sound.Within.Any = 100 * time.Millisecond
 	r = runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)

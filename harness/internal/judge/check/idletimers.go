@@ -153,7 +153,7 @@ func timerLength(watches []delivery.Watch, quiet span) func(cancellation) time.D
 	if i < 0 {
 		return func(c cancellation) time.Duration { return c.timer }
 	}
-	return func(c cancellation) time.Duration { return max(c.silence, ended[i].silence) }
+	return func(c cancellation) time.Duration { return min(c.timer, max(c.silence, ended[i].silence)) }
 }
 
 func watchAge(c cancellation) time.Duration { return c.Closed - c.Requested }
