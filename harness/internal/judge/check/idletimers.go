@@ -86,7 +86,8 @@ func (c cancellation) isTimeout(r *record.Record) bool {
 func (t *tenure) falseTimeouts() (wrong []violation) {
 	late := t.Bounds().IdleLate()
 	for _, c := range cancellations(viewWatches(t.Record, t.cluster), span{From: t.From, To: t.To - 1}) {
-		silent := span{From: c.Closed - c.silence, To: c.Closed}
+		// If clientv3 has resumed the watch after a fault, the timer has been running since before that fault.
+		silent := span{From: c.Closed - min(c.timer, t.Timing.IdleTimeout+late), To: c.Closed}
 		wasHealthy := t.From <= silent.From && !t.faults.Overlaps(silent) && len(t.Restores) == 0
 		isReported := hasIdleReport(t.manager, t.cluster, span{From: c.Closed - late, To: c.Closed + late})
 		if IsTimeout(t.Record, c.silence) && wasHealthy && !isReported {

@@ -102,6 +102,10 @@ func TestEarlyTimerShowsInTraffic(t *testing.T) {
 }
 
 func TestFalseAlarmShowsInTraffic(t *testing.T) {
+	resumedUntil := func(end float64) event {
+		return all(clientWatch("/k", 30.1, end), func(r *record.Record) { r.Deliveries["alpha"].Watches[1].Cancelled = true })
+	}
+
 	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{
 			name: "fails if the manager ends one watch of a healthy cluster after 10 s of silence", history: quietRun(keepsBusyWatch(30)),
@@ -111,6 +115,10 @@ func TestFalseAlarmShowsInTraffic(t *testing.T) {
 			name:    "fails a timer that ignores progress responses",
 			history: quietRun(clientWatch("/k", 0, 30, 29), cancelled, reopens(30, 0, true, 10)),
 			want:    record.Failed, evidence: []string{`after 10s without an event.* a false alarm`},
+		},
+		{
+			name:    "passes a timer that began before a reset, although clientv3 has resumed the watch since",
+			history: quietRun(clientWatch("/k", 0, 30.05, 30), blackhole("alpha", 30.02, 30.05), resumedUntil(40)), want: record.Passed,
 		},
 		{name: "passes a resync as long as the timeout", history: quietRun(reopens(0, 0, true, 10)), want: record.Passed},
 		{
