@@ -110,7 +110,10 @@ func (l *Log) HasOtherWrite(from, to time.Duration) bool {
 // up to the time until.
 func (l *Log) HasQuietWatch(since, until time.Duration) bool {
 	return slices.ContainsFunc(l.Watches, func(w Watch) bool {
-		isEvent := func(u Update) bool { return u.Source == Event && since < u.At && u.At <= until && w.Has(u.Key) }
+		isEvent := func(u Update) bool {
+			isInPeriod := since < u.At && u.At <= until
+			return isInPeriod && u.Source == Event && w.Has(u.Key)
+		}
 		return w.Closed > since && !slices.ContainsFunc(l.Updates, isEvent)
 	})
 }
