@@ -274,6 +274,30 @@ func TestOnlyALoopWithoutPauseOrChangeIsAFlood(t *testing.T) {
 	}
 }
 
+func TestFloodWithoutFaultsHidesNoOtherFlood(t *testing.T) {
+	for name, floodsAfterFault := range map[string]bool{"only the test floods": false, "a fault causes another flood": true} {
+		t.Run(name, func(t *testing.T) {
+			if floodsAfterFault && !inChild(t, "FAIL", `a request flooded etcd.*Range /retried at assertions_test.go:\d+`) {
+				return
+			}
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				client := etcd.Client()
+				hasFailed := len(readKeys(t, etcd, 1)) > 0
+				repeat := func(key string) {
+					for range 300 {
+						_, _ = client.Get(t.Context(), key)
+					}
+				}
+				repeat("/ready")
+				if hasFailed && floodsAfterFault {
+					repeat("/retried")
+				}
+				time.Sleep(time.Second)
+			}, only("refused", 2))
+		})
+	}
+}
+
 func TestWatchesThatNoLeaderEndsAreAFlood(t *testing.T) {
 	if !inChild(t, "FAIL", `a request flooded etcd.*Watch /k at assertions_test.go`) {
 		return

@@ -99,5 +99,8 @@ func (o *Observer) IsLive(c *harness.Cluster, id int64) bool {
 func (o *Observer) Flood() string {
 	o.run.mu.Lock()
 	defer o.run.mu.Unlock()
-	return o.run.traffic.flood
+	if floods := o.run.traffic.floods; len(floods) > 0 {
+		return floods[0].Text
+	}
+	return ""
 }

@@ -19,12 +19,18 @@ const (
 type traffic struct {
 	answers   map[string][]answer // the responses that no repetition has followed yet, by message.identity
 	revisions map[uint64]int64    // the newest revision of each cluster, by cluster id
-	flood     string              // the first request that has flooded etcd
+	floods    []FloodingRequest   // in the order in which they began to flood etcd
 
 	lastRequest time.Time
 	burst       map[string]int // counts the requests since the last pause, by method and keys
 	burstSize   int
 	paced       time.Duration // the total time that pace has added, which is no pause of the client
+}
+
+// FloodingRequest is a request that was repeated FloodSize times.
+type FloodingRequest struct {
+	// ID is the same in every run in which this line of code floods etcd with this request. Text describes the request.
+	ID, Text string
 }
 
 // answer records etcd's response to a request, so that an identical request right after it counts as a repetition. Identical requests that
@@ -53,9 +59,15 @@ func (r *Run) countRepeat(m *message) {
 	}
 	t.answers[m.chain] = answers
 
-	if m.repeats == FloodSize && t.flood == "" && !r.clock.finished {
-		t.flood = m.String()
-		r.gaps[Flood] = fmt.Sprintf("%s, in the run %s", m, r.plan)
+	if m.repeats != FloodSize || r.clock.finished {
+		return
+	}
+	id := m.method + " " + m.site
+	if !m.is(isRenewal) { // the key of a renewal is the ID of its lease, which differs between runs
+		id += " " + m.key
+	}
+	if !slices.ContainsFunc(t.floods, func(f FloodingRequest) bool { return f.ID == id }) {
+		t.floods = append(t.floods, FloodingRequest{ID: id, Text: m.String()})
 	}
 }
 

@@ -29,7 +29,7 @@ type faultStrategy struct {
 	options FaultOptions
 	queue   chaos.Queue
 	shared  chaos.Shared
-	floods  bool // even the run without faults floods etcd with requests
+	floods  []string // the IDs of the requests that flood etcd even in the run without faults
 	runs    int
 	gaps    [len(chaosLimits)]Tally
 }
@@ -188,12 +188,17 @@ func (r FaultRun) queueFurther(o Outcome) { r.strategy.queue.Extend(r.plan, o.Ch
 
 func (r FaultRun) countPass(o Outcome) {
 	for gap, example := range o.Chaos.Gaps {
-		if gap == chaos.Flood && (r.IsFirst() || r.strategy.floods) {
-			r.strategy.floods = true
-			// Do not report a flood that also happens without faults, because the test may cause it on purpose.
-			continue
-		}
 		r.strategy.gaps[gap].add(example)
+	}
+
+	// Do not report a flood that also happens without faults, because the test may cause it on purpose.
+	for _, flood := range o.Chaos.Floods {
+		if r.IsFirst() {
+			r.strategy.floods = append(r.strategy.floods, flood.ID)
+		} else if !slices.Contains(r.strategy.floods, flood.ID) {
+			r.strategy.gaps[chaos.Flood].add(fmt.Sprintf("%s, in the run %s", flood.Text, r.plan))
+			return
+		}
 	}
 }
 
