@@ -177,6 +177,8 @@ func (c caller) recordResponse(request, response any) {
 	case *pb.LeaseKeepAliveResponse:
 		if r.GetTTL() > 0 {
 			c.Recorder.Renewed(c.Cluster, r.GetID())
+		} else { // the lease does not exist
+			c.log(func(l *delivery.Log) { l.RecordFailure(delivery.Requests) })
 		}
 	}
 	c.logOnDelivery(func(l *delivery.Log) { l.RecordResponse(c.process, request, response) })

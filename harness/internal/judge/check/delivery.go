@@ -74,18 +74,3 @@ func (m *manager) refusedRequests() (wrong []violation) {
 	}
 	return wrong
 }
-
-// baselineRate returns the most traffic of one kind that a manager without a view, or another contender for its lock, sent in any second
-// before the first fault. Such a manager may be a whole service with other uses of etcd, which the budget has to allow for. The result is
-// zero for a manager with a view.
-func (t *tenure) baselineRate(what trafficKind) (most int) {
-	if !t.Viewless {
-		return 0
-	}
-	for _, one := range append(t.contenders(), t) {
-		sent := one.countsPerSecond(what)
-		sent = sent[:min(time.Duration(len(sent)), one.Disturbed()/time.Second)]
-		most = slices.Max(append([]int{most}, sent...))
-	}
-	return most
-}

@@ -20,6 +20,7 @@ import (
 //   - In each [bound.Bounds.Window], the manager sends a cluster no more dials, watches and other requests than [bound.Budgets] allows.
 //     The budget is larger during a fault or a recovery. It is also larger until the manager is ready, because the harness may refuse
 //     connections then to steer the manager to a certain member. Traffic that the harness's probes and updates cause is added.
+//     So is the routine of a manager without a view; see routine.go.
 //   - If a fault silences a connection on which the manager is waiting, the manager closes it within [bound.Bounds.DeadConnection], or
 //     within the user's limit for that fault if that is longer.
 //   - etcd never closes a connection because the manager pings it too often (GOAWAY too_many_pings).
@@ -48,7 +49,7 @@ func (o Gentleness) judge(m *manager) []record.Verdict {
 	var closest window
 	for _, t := range m.tenures {
 		for _, most := range t.busiestWindows() {
-			if most.sent > most.allowed {
+			if most.isOverBudget() && m.Scenario.UnknownRoutine == "" {
 				wrong = append(wrong, t.budgetViolation(most))
 			}
 			if most.ratio() > closest.ratio() {
@@ -60,6 +61,11 @@ func (o Gentleness) judge(m *manager) []record.Verdict {
 	wrong = slices.Concat(wrong, m.needlessMoves(), m.refusedRequests())
 	if len(wrong) > 0 {
 		return byRule(o, m, wrong)
+	}
+	if closest.isOverBudget() {
+		return only(record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Evidence: fmt.Sprintf(
+			"%d %s in %v are a flood, unless the client also sends them in a run without faults; %s",
+			closest.sent, closest.kind.name, m.Bounds().Window(), m.Scenario.UnknownRoutine)})
 	}
 	if closest.allowed == 0 {
 		return only(skipped(o, "the manager never had a cluster long enough to measure its traffic"))
@@ -91,6 +97,8 @@ type window struct {
 	sent, allowed int
 }
 
+func (w window) isOverBudget() bool { return w.sent > w.allowed }
+
 func (w window) ratio() float64 { return float64(w.sent) / float64(max(1, w.allowed)) }
 
 // busiestWindows returns, for each kind of traffic, the window in which the largest share of the budget was used.
@@ -100,10 +108,13 @@ func (t *tenure) busiestWindows() (all []window) {
 		var most window
 		sent := t.countsPerSecond(what)
 		caused := t.causedTraffic(what, sent)
-		routine := t.baselineRate(what) * length * budgets.Members
+		routine := t.routine(what)
+		t.addStart(caused, sent, routine.Start)
+		reloaded := 0 // how much traffic has been attributed to repetitions of the start
 		for from := int(t.From / time.Second); from <= min(int(t.To/time.Second)-length, len(sent)-1); from++ {
 			w := window{cluster: t.cluster, kind: what, from: from}
-			for s := from; s < min(from+length, len(sent)); s++ {
+			last := min(from+length, len(sent)) - 1
+			for s := from; s <= last; s++ {
 				w.sent, w.allowed = w.sent+sent[s], w.allowed+caused[s]
 			}
 			if w.sent == 0 {
@@ -112,7 +123,13 @@ func (t *tenure) busiestWindows() (all []window) {
 			during := span{From: time.Duration(from) * time.Second, To: time.Duration(from+length) * time.Second}
 			w.calm = t.isCalm(during) && during.From >= t.ManagerReady
 			budgets.Faults, budgets.Clients, budgets.Updates = t.faultStarts(during), 1+t.targetChangeCount(during), t.updateCount(during)
-			w.allowed += what.allowed(budgets, w.calm) + routine
+			w.allowed += what.allowed(budgets, w.calm) + routine.Rate*length*budgets.Members
+			if w.isOverBudget() {
+				reload := min(w.sent-w.allowed, routine.Start*t.reasonsToReload(during.To)-reloaded)
+				reloaded += reload
+				w.allowed += reload
+				caused[last] += reload // for the next windows, which overlap this one
+			}
 			if w.ratio() > most.ratio() {
 				most = w
 			}

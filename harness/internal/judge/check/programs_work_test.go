@@ -124,7 +124,7 @@ func TestLockNeedsAWorkingHolder(t *testing.T) {
 	})
 }
 
-func TestNewHolderInheritsTrafficBaseline(t *testing.T) {
+func TestNewHolderMayRepeatTheStart(t *testing.T) {
 	busy := func(second int) event {
 		return func(r *record.Record) {
 			r.Viewless, r.Traffic = true, append(r.Traffic, delivery.Traffic{Cluster: "alpha", Second: second, Requests: 5000})
@@ -132,5 +132,7 @@ func TestNewHolderInheritsTrafficBaseline(t *testing.T) {
 	}
 	takeover := all(busy(2), blackhole("alpha", 10, 20), manager2(busy(18)))
 	require.Equal(t, record.Passed, JudgeBy(run(withLock, takeover), Gentleness{})[0].Outcome)
-	require.Equal(t, record.Failed, JudgeBy(run(takeover), Gentleness{})[0].Outcome)
+
+	onlyLater := all(blackhole("alpha", 10, 20), manager2(busy(18)))
+	require.Equal(t, record.Failed, JudgeBy(run(withLock, onlyLater), Gentleness{})[0].Outcome)
 }

@@ -40,6 +40,24 @@ func (t *Traffic) Counter(s Sending) *int {
 	return &t.Requests
 }
 
+// Routine is how much traffic of one kind a manager sends to a cluster while there is no fault. Requests that ended in an error are not
+// part of it.
+type Routine struct {
+	Cluster string
+	Kind    Sending
+	// Start is the total that the manager sent while it started, and Rate is the most that it sent in any later second.
+	Start, Rate int
+}
+
+// RecordFailure counts a request or a watch that has ended in an error.
+func (l *Log) RecordFailure(what Sending) {
+	second := int(l.now / time.Second)
+	if n := len(l.Failures); n == 0 || l.Failures[n-1].Second != second {
+		l.Failures = append(l.Failures, Traffic{Second: second})
+	}
+	*l.Failures[len(l.Failures)-1].Counter(what)++
+}
+
 // Connection is one connection of the manager to a member, as the manager's side sees it. Closed is negative while it is open.
 type Connection struct {
 	Cluster, Member string

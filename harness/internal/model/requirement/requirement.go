@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
 // Set stores what a scenario required of the manager. It is empty in records from older releases.
@@ -30,6 +31,10 @@ type Set struct {
 	WrittenKeys []string
 	// KeptKeys lists the own keys that the manager has given up, although another run has shown that it keeps them on healthy clusters.
 	KeptKeys []string
+	// Routines is what the managers sent in a run without faults. Such a run is made only if they seem to have flooded etcd. If it was
+	// needed but could not be completed, UnknownRoutine says why.
+	Routines       []delivery.Routine
+	UnknownRoutine string
 }
 
 // IsZero reports whether r has no requirements and no reason to skip the run.
