@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
@@ -86,7 +87,7 @@ func TestExploreFailsOnWhatWasNotTested(t *testing.T) {
 	}
 }
 
-func TestRequestWithoutACallerOnlyLimitsAPass(t *testing.T) {
+func TestReadWithoutACallerOnlyLimitsAPass(t *testing.T) {
 	if !inChild(t, "PASS", `requests during Race had no known caller`) {
 		return
 	}
@@ -100,6 +101,108 @@ func TestRequestWithoutACallerOnlyLimitsAPass(t *testing.T) {
 		write := func() { _, _ = client.Put(t.Context(), "/a", "1") }
 		etcd.Race(write, write)
 	}, etcdtest.Options{Runs: 5})
+}
+
+// startAdder starts a worker that increments the counter, and returns a function that waits for one such increment. That function sends a
+// read of its own first, so that its caller has a step.
+func startAdder(t *testing.T, client *clientv3.Client) (add func()) {
+	begin, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		<-begin
+		_ = addBlindly(t.Context(), client)
+	}()
+	return func() {
+		reader(client, "/enabled")()
+		close(begin)
+		<-done
+	}
+}
+
+func TestUnorderedWriteFailsByDefault(t *testing.T) {
+	const ofWorker = `a write came from no running caller.*\(Put /counter at \w+_test.go:\d+\): start its goroutine in a caller`
+	for _, c := range []struct {
+		name, want string
+		body       func(*testing.T, *etcdtest.Cluster)
+	}{
+		{"fails for workers that were started before Race", ofWorker, func(t *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Race(startAdder(t, etcd.Client()), startAdder(t, etcd.Client()))
+		}},
+		{"fails for a worker that writes after Race", ofWorker, func(t *testing.T, etcd *etcdtest.Cluster) {
+			var add func()
+			etcd.Race(func() { add = startAdder(t, etcd.Client()) }, reader(etcd.Client(), "/a"))
+			add()
+		}},
+		{
+			"fails for writes after the last explored step", `a write came after Options.Steps.*\(Put /counter .*: raise Options.Steps`,
+			func(t *testing.T, etcd *etcdtest.Cluster) {
+				client := etcd.Client()
+				add := func() {
+					reader(client, "/a", "/b")()
+					_ = addBlindly(t.Context(), client)
+				}
+				etcd.Race(add, add)
+			},
+		},
+		{"finds the lost update once the callers start the workers", `an update was lost`, func(t *testing.T, etcd *etcdtest.Cluster) {
+			client := etcd.Client()
+			add := func() {
+				worker := make(chan error)
+				go func() { worker <- addBlindly(t.Context(), client) }()
+				<-worker
+			}
+			etcd.Race(add, add)
+			require.Equal(t, "2", etcd.Get("/counter"), "an update was lost")
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if inChild(t, "FAIL", c.want) {
+				etcdtest.Explore(t, c.body, etcdtest.Options{NoFaults: true, Steps: 3})
+			}
+		})
+	}
+}
+
+func TestWritesThatNeedNoOrderPass(t *testing.T) {
+	for name, body := range map[string]func(*testing.T, *etcdtest.Cluster){
+		"accepts the renewals of sessions, and their end": func(t *testing.T, etcd *etcdtest.Cluster) {
+			client := etcd.Client()
+			early := must(concurrency.NewSession(client, concurrency.WithTTL(3)))
+			defer early.Close()
+			etcd.Race(func() {
+				must(concurrency.NewSession(client, concurrency.WithTTL(3)))
+				time.Sleep(5 * time.Second)
+			})
+			time.Sleep(5 * time.Second)
+		},
+		"accepts the body's own writes before and after Race": func(t *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Put("/a", "1")
+			etcd.Race(reader(etcd.Client(), "/a"))
+			etcd.Delete("/a")
+			require.NoError(t, addBlindly(t.Context(), etcd.Client()))
+		},
+		"accepts a worker's write during the cleanup": func(t *testing.T, etcd *etcdtest.Cluster) {
+			client := etcd.Client()
+			stop, stopped := make(chan struct{}), make(chan error)
+			go func() {
+				<-stop
+				stopped <- addBlindly(context.Background(), client)
+			}()
+			t.Cleanup(func() {
+				close(stop)
+				require.NoError(t, <-stopped)
+			})
+			etcd.Race(reader(client, "/a"))
+		},
+		"accepts a write after the last explored step if no other caller waits": func(t *testing.T, etcd *etcdtest.Cluster) {
+			etcd.Race(func() {
+				reader(etcd.Client(), "/a", "/b", "/c")()
+				etcd.Put("/a", "1")
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) { etcdtest.Explore(t, body, etcdtest.Options{NoFaults: true, Steps: 3}) })
+	}
 }
 
 func TestPassNamesTheOptionThatHitNothing(t *testing.T) {

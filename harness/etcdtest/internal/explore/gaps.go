@@ -25,6 +25,8 @@ const (
 	KeyOrder               // keys came in a different order than in the run that found the plan
 	NewKey                 // a step used a key that the run that found the plan did not use
 	Unreachable            // a request reached no cluster
+	WorkerWrite            // a request with the gap NoCaller or AfterRace was a write
+	ExcessWrite            // a request with the gap TooLong was a write, and another caller's request could have come first
 )
 
 // Gaps returns the gaps found so far, each with an example request and its source line. The example is empty for a [Mutex] gap during which
@@ -76,11 +78,22 @@ func (r *Run) unorderedGap(label string) (Gap, bool) {
 // requests that clientv3 sends on its own. r.mu must be held.
 func (r *Run) noteUnordered(c *call) {
 	gap, ok := r.unorderedGap(goroutine.Label(callerLabel))
-	if !ok || c.isRenewal() || r.gaps[gap] != "" {
+	if !ok || c.isRenewal() || isClientGoroutine() {
 		return
 	}
-	if !isClientGoroutine() {
-		r.noteGap(gap, c)
+	r.noteGap(gap, c)
+	if c.isWrite() {
+		r.noteGap(WorkerWrite, c)
+	}
+}
+
+// noteExcess records the gaps for a step after the last one that is explored. If no other caller has a request waiting, as when the last
+// caller polls for a lease to expire, a write has only one possible order. r.mu must be held.
+func (r *Run) noteExcess(c *call) {
+	r.noteGap(TooLong, c)
+	isOfOtherCaller := func(other *call) bool { return other.caller != c.caller }
+	if c.isWrite() && slices.ContainsFunc(c.caller.race.waiting, isOfOtherCaller) {
+		r.noteGap(ExcessWrite, c)
 	}
 }
 

@@ -35,7 +35,7 @@ func (r *Run) recordStep(c *call, fault Fault) {
 	if r.cursor.steps <= r.maxSteps {
 		r.noteKeys(c)
 	} else if !c.isRenewal() {
-		r.noteGap(TooLong, c)
+		r.noteExcess(c)
 	}
 }
 

@@ -47,22 +47,34 @@ func (s *orderStrategy) next() (Run, bool) {
 }
 
 var gapLimits = [...]Limit{
-	explore.TooLong:  {Text: "requests came after Options.Steps, and were just served", Advice: "raise Options.Steps"},
+	explore.TooLong:  {Text: "requests came after Options.Steps, and were just served", Advice: "raise Options.Steps", NeedsStrict: true},
 	explore.Mutex:    {Text: "Go chose who got a mutex next"},
 	explore.Handover: {Text: "a caller waited for another outside etcd, where no order is chosen"},
 	explore.NoCaller: {
-		Text:   "requests during Race had no known caller, and were just served",
-		Advice: "start their goroutines in a caller, and not through time.AfterFunc or pprof.Do, which lose the caller's label",
+		Text:        "requests during Race had no known caller, and were just served",
+		Advice:      "start their goroutines in a caller, and not through time.AfterFunc or pprof.Do, which lose the caller's label",
+		NeedsStrict: true,
 	},
 	explore.AfterRace: {
 		Text: "workers made requests after Race, which were just served", Advice: "let a caller wait for its workers, and stop them",
+		NeedsStrict: true,
 	},
 	explore.KeyOrder: {
-		Text:   "the keys came in another order than in the run before",
-		Advice: "use a fixed order, or stormwatch test, which repeats the order of maps",
+		Text:        "the keys came in another order than in the run before",
+		Advice:      "use a fixed order, or stormwatch test, which repeats the order of maps",
+		NeedsStrict: true,
 	},
 	explore.NewKey:      {Text: "the keys differed from those of the run before"},
 	explore.Unreachable: {Text: "requests reached no etcd"},
+	explore.WorkerWrite: {
+		Text: "a write came from no running caller of Race, so its order was not explored",
+		Advice: "start its goroutine in a caller, for example by calling your constructor there, and let that caller wait for the write; " +
+			"if the write is a part of shutting down, close your code in t.Cleanup; under time.AfterFunc or pprof.Do, use Chaos instead",
+	},
+	explore.ExcessWrite: {
+		Text:   "a write came after Options.Steps, so its order was not explored",
+		Advice: "raise Options.Steps, or let a caller that polls pause between its requests",
+	},
 }
 
 var unmetLimits = map[explore.Fault]Limit{
@@ -85,9 +97,7 @@ func (s *orderStrategy) limits() (limits []Limit) {
 	}
 	for gap, seen := range s.gaps {
 		if seen.Runs > 0 {
-			limit := gapLimits[gap].in(seen)
-			limit.Unordered = true
-			limits = append(limits, limit)
+			limits = append(limits, gapLimits[gap].in(seen))
 		}
 	}
 	for _, fault := range s.unmet {

@@ -107,10 +107,10 @@ func Story(a Attempt, o Outcome) string {
 // Limit is something that a search has not covered.
 type Limit struct {
 	Text string
-	// Advice says how to remove the limit. A limit with advice fails the test, unless it is Unordered.
+	// Advice says how to remove the limit. A limit with advice fails the test.
 	Advice string
-	// Unordered means that Explore served some requests without choosing their order. That fails the test only with Options.Strict.
-	Unordered bool
+	// NeedsStrict means that the limit fails the test only with Options.Strict.
+	NeedsStrict bool
 }
 
 // in returns the limit with its text extended by the number of runs that had it, and an example.
@@ -191,7 +191,7 @@ func (r Report) violatedPromises() (names []string) {
 // strict is the value of Options.Strict.
 func (r Report) Shortfalls(strict bool) (lines []string) {
 	for _, l := range r.Limits {
-		if l.Advice != "" && (strict || !l.Unordered) {
+		if l.Advice != "" && (strict || !l.NeedsStrict) {
 			lines = append(lines, fmt.Sprintf("etcdtest: %s: %s", l.Text, l.Advice))
 		}
 	}
