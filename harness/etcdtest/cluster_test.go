@@ -235,3 +235,21 @@ func TestMoveLeaderWaitsForTheFaultsCluster(t *testing.T) {
 		require.Same(t, successor, beta.Leader())
 	})
 }
+
+func TestPutWritesOnceDuringAnOutage(t *testing.T) {
+	for name, value := range map[string]string{"writes the value that the key has": "old", "writes another value": "new"} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Put("/a", "old")
+				heal := etcd.Inject(fault.LoseQuorum(etcd.Cluster()))
+				time.AfterFunc(15*time.Second, heal)
+
+				etcd.Put("/a", value)
+
+				kv := must(etcd.DirectClient().Get(t.Context(), "/a")).Kvs[0]
+				require.Equal(t, value, string(kv.Value))
+				require.EqualValues(t, 2, kv.Version)
+			})
+		})
+	}
+}

@@ -11,16 +11,23 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Put writes a key exactly once, even if it has to retry. It bypasses the faults on clients, and waits for an election to finish. When a
-// caller of [Cluster.Race] calls it, Explore orders it like that caller's other requests.
+// Put writes a key exactly once, even if it has to retry, or the key already has the value. It bypasses the faults on clients, and waits
+// for an election to finish. When a caller of [Cluster.Race] calls it, Explore orders it like that caller's other requests.
 func (c *Cluster) Put(key, value string) {
 	c.fixture.t.Helper()
 	c.passPoint("Put", key)
 	c.fixture.awaitTurn(&pb.PutRequest{Key: []byte(key)})
 
 	// An attempt that has timed out may still be applied later. So each attempt is conditional on the key's ModRevision, which lets at most
-	// one of them succeed.
-	revision := int64(0)
+	// one of them succeed. The revision is read first, because an equal value shows that an attempt was applied only if it is newer.
+	var revision int64
+	c.request("put", key, func(ctx context.Context, d harness.Direct) error {
+		response, err := d.Get(ctx, key)
+		if err == nil && len(response.Kvs) > 0 {
+			revision = response.Kvs[0].ModRevision
+		}
+		return err
+	})
 	uncertain := false
 	c.request("put", key, func(ctx context.Context, d harness.Direct) error {
 		for {
@@ -41,6 +48,7 @@ func (c *Cluster) Put(key, value string) {
 				}
 				revision = kv.ModRevision
 			}
+			uncertain = false // the earlier attempts compare with a revision that is gone
 		}
 	})
 	c.fixture.world.Note("the test put %s in %s", format.Value(key), c.cluster)
