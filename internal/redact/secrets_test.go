@@ -3,6 +3,8 @@ package redact
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -129,9 +131,9 @@ func TestPasswordBesidePlaceholderIsHidden(t *testing.T) {
 	for _, test := range []struct{ typed, shown, received string }{
 		{"app postgres://app{number}:hunter2@db/x", "app postgres://app{number}:***@db/x", "hunter2"},
 		{"app postgres://{alpha.user}:Pa/Wo@db/x", "app postgres://{alpha.user}:***@db/x", "Pa/Wo"},
-		{"app db,password=hunter2,name=shop{number}", "app db,password=***,name=shop{number}", "hunter2"},
-		{"app token=hunter1,password=hunter2,dir={dir}", "app token=***,password=***,dir={dir}", "hunter2"},
-		{"app password={alpha.password},token=hunter2", "app password={alpha.password},token=***", "hunter2"},
+		{"app db,password=hunter2,name=shop{number}", "app db,password=***", "hunter2"},
+		{"app token=hunter1,password=hunter2,dir={dir}", "app token=***", "hunter2"},
+		{"app password={alpha.password},token=hunter2", "app password=***", "hunter2"},
 		{"app db,password=hunter2,name=shop", "app db,password=***", "hunter2"},
 		{"app TokenAuth=true,password=hunter2", "app TokenAuth=***", "hunter2"},
 	} {
@@ -144,6 +146,33 @@ func TestPasswordBesidePlaceholderIsHidden(t *testing.T) {
 		"app postgres://app{number}:$PW@db postgres://app{number}:${PW}@db postgres://app{number}:@db postgres://app{number}@db",
 	} {
 		assert.Equal(t, harmless, Hide(harmless))
+	}
+}
+
+func TestCommaDoesNotEndSecret(t *testing.T) {
+	const tail = "Wq41zr"
+	places := []string{
+		"app --password=%s", "app --password %s", "app --password='%s'", "PASSWORD=%s app", "UNSEAL_KEY_1=%s app", "app db,token=%s",
+		"app http://web/?sign=%s", "app postgres://me:%s@db", "app -u me:%s", "app me:%s@tcp(db)/shop", "mysql -p%s",
+	}
+	for _, head := range []string{"a1,", "a1,Kx=", "a{number},", "a{number},Kx=", "{number},Kx=", "true,Kx="} {
+		secret := head + tail
+		received := strings.ReplaceAll(secret, "{number}", "1")
+		for _, place := range places {
+			typed := fmt.Sprintf(place, secret)
+			assert.NotContains(t, Hide(typed), tail, typed)
+			assert.NotContains(t, SecretsOf(typed).Hide(received), tail, typed)
+		}
+
+		assert.NotContains(t, Hide("app --secret={dir}/file,token="+secret), tail)
+
+		variable := "PASSWORD=" + secret
+		assert.NotContains(t, HideArgs([]string{"--env", variable}), tail)
+		assert.NotContains(t, SecretsOfSettings([]string{variable}, nil).Hide(received), tail, variable)
+		for _, format := range []string{"password: %s", "password = %s", `{"password": "%s"}`, "requirepass %s"} {
+			file := fmt.Sprintf(format, secret)
+			assert.NotContains(t, SecretsOfSettings(nil, map[string]string{"app.conf": file}).Hide(received), tail, file)
+		}
 	}
 }
 
