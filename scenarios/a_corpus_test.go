@@ -1,6 +1,8 @@
 package scenarios_test
 
 import (
+	"embed"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,9 +23,16 @@ import (
 // corpus is the directory of schedules that once failed; see its README.
 const corpus = "corpus"
 
+// fixed has the schedules that must pass, and so leaves out the subfolder caught.
+//
+//go:embed corpus/*.txt
+var fixed embed.FS
+
 func TestCorpusSchedulesPass(t *testing.T) {
 	testutil.Long(t)
-	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
+	files, err := fs.Sub(fixed, corpus)
+	require.NoError(t, err)
+	schedule.Corpus(t, files, func(t *testing.T, s schedule.Schedule) {
 		if testutil.Delegated(t) {
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -261,4 +262,28 @@ func TestSavedScheduleKeepsItsSeed(t *testing.T) {
 	draws = nil
 	scenarios.Test(t, c, scenarios.Options{Scenarios: one, Seed: 5, Schedules: dir})
 	require.Equal(t, []float64{of5, of17, of5}, draws)
+}
+
+func TestSchedulesMayBeNestedOrOneFile(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	testutil.SkipIfShort(t)
+	runs := 0
+	c := scenarios.Reference()
+	start := c.New
+	c.New = func(s harness.Setup) (harness.Manager, error) {
+		runs++
+		return start(s)
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+		"2027/a.txt": {Data: []byte("until 1s")}, "B.TXT": {Data: []byte("until 1s")}, "._B.TXT": {Data: []byte{0, 5}},
+	}))
+
+	for name, schedules := range map[string]int{dir: 2, dir + "/2027/..": 2, dir + "/B.TXT": 1} {
+		runs = 0
+		scenarios.Test(t, c, scenarios.Options{Scenarios: []string{"leader-killed"}, Schedules: name})
+		require.Equal(t, 1+schedules, runs, name)
+	}
 }
