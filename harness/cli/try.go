@@ -178,9 +178,9 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 			"'HangDisk(alpha/leader) for 30s'", argument))
 	case err != nil:
 		return fail(fmt.Errorf("schedule: %w", err))
-	case len(parsed.Steps) == 0 && parsed.Until == 0:
-		return fail(errors.New("the schedule has no step and no until: nothing would happen, so nothing would be judged; " +
-			"want a step such as HangDisk(alpha/leader) for 30s"))
+	}
+	if err := parsed.CheckNotEmpty(); err != nil {
+		return fail(err)
 	}
 	again = strings.Replace(again, parsed.Run.Manager, redact.HideFlags(parsed.Run.Manager), 1)
 	return run{Spec: runner.Spec{Scenario: scheduleRef(parsed)}, displayName: name, words: []string{verb, again}}, parsed, nil
