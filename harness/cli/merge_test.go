@@ -22,13 +22,16 @@ import (
 )
 
 // writeShard creates the directory of a soak's shard with the given result lines, without running a soak, and returns the directory.
+// The soak has a time limit, so it is complete even if some of its four seeds have no line.
 func writeShard(t *testing.T, shard soak.Shard, lines ...soak.Line) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
+	length := soak.Length(time.Hour)
+	p := soak.Params{Version: soak.Version, First: 1, Last: 4, For: length, Engine: virtualName, Manager: "mine", Shard: shard}
 	params, err := json.Marshal(struct {
 		soak.Params
 		Runs int `json:"runs"`
-	}{soak.Params{Version: soak.Version, First: 1, Last: 4, Engine: virtualName, Manager: "mine", Shard: shard}, len(lines)})
+	}{p, len(lines)})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "soak.json"), params, 0o644))
 	var text []byte
@@ -114,7 +117,6 @@ func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
 	dir := writeShard(t, soak.Shard{}, failedRun(1, "Kill"))
 	c := call(t.Context(), "merge", dir, "--json", "-", "--markdown")
 	require.Equal(t, exitFailed, c.code)
-	require.Contains(t, c.stderr, "1 of 4 seeds were run\n")
 	require.Contains(t, c.stderr, "## Soak of mine on virtual\n")
 	var s soak.Summary
 	require.NoError(t, json.Unmarshal([]byte(c.stdout), &s))

@@ -59,7 +59,7 @@ type savedParams struct {
 
 // expectedRuns returns how many runs the results file must have, unless the soak is unfinished or the file has been cut off.
 func (p savedParams) expectedRuns() int {
-	if p.Runs == 0 && p.For == 0 {
+	if p.For == 0 {
 		return p.Seeds()
 	}
 	return p.Runs

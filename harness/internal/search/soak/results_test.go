@@ -348,7 +348,10 @@ func TestSoakRecordsWhetherItEndedByItself(t *testing.T) {
 	}{
 		"is finished after it has run all seeds":                      {},
 		"is finished when its time is up":                             {length: 5 * time.Second},
-		"is finished when Enough returns true for a run":              {enough: 3},
+		"is unfinished if Enough ends it with seeds left":             {enough: 3, wantUnfinished: true},
+		"is unfinished if Enough ends it with time left":              {length: 5 * time.Second, enough: 3, wantUnfinished: true},
+		"is finished if Enough ends it at the last seed":              {enough: 10},
+		"is finished if Enough ends it when its time is up":           {length: 5 * time.Second, enough: 5},
 		"is unfinished if it is interrupted with seeds left":          {interruptAt: 3, wantUnfinished: true},
 		"is unfinished if a timed soak is interrupted with time left": {length: 5 * time.Second, interruptAt: 3, wantUnfinished: true},
 		"is finished if it is interrupted only after the last seed":   {interruptAt: 10},
@@ -377,11 +380,26 @@ func TestSoakRecordsWhetherItEndedByItself(t *testing.T) {
 
 				c.Resume = true
 				c.For *= 2
+				c.Enough = nil
 				require.NoError(t, Run(t.Context(), c))
 				require.False(t, isUnfinished(t, c.Dir))
 			})
 		})
 	}
+}
+
+// Earlier releases saved a soak that --first had stopped as finished.
+func TestFinishedSoakWithSeedsLeftLacksRuns(t *testing.T) {
+	c := testConfig(t.TempDir())
+	c.Last = 10
+	c.Workers = 1
+	c.Enough = func(l Line) bool { return l.Seed == 3 }
+	require.NoError(t, Run(t.Context(), c))
+	require.NoError(t, saveProgress(c.Dir, 3, false))
+
+	s, _, err := Merge(c.Dir)
+	require.NoError(t, err)
+	require.Equal(t, []string{c.Dir}, s.CutOff)
 }
 
 func TestRefusedResumeKeepsUnfinishedState(t *testing.T) {

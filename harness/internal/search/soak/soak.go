@@ -91,7 +91,8 @@ var errEnough = errors.New("a run was enough")
 
 // Run executes a soak. It stops when all seeds are done, Enough returns true, time is up, ctx ends or a line cannot be written, and then
 // waits for the runs in progress. It does not look for causes after time is up. Every run with a result is in the results file; the others
-// leave no trace. The end of ctx alone is not an error, but it leaves the soak unfinished, as an error does: see [Summary.Unfinished].
+// leave no trace. An early end through ctx or Enough is not an error, but it leaves the soak unfinished, as an error does: see
+// [Summary.Unfinished].
 //
 // The error is a [FileError] if the results cannot be read or written, and wraps [ErrHopeless] if the soak gave up. Any other error is a
 // usage error.
@@ -155,10 +156,14 @@ func (r *runner) remember(l Line) {
 	}
 }
 
-// wasCutShort reports whether ctx ended before the soak was complete. A soak without a time limit is complete once all its seeds have run.
+// wasCutShort reports whether ctx or Enough ended the soak before it was complete. A soak without a time limit is complete once all its
+// seeds have run.
 func (r *runner) wasCutShort(ctx context.Context) bool {
-	isComplete := r.For == 0 && len(r.completed) >= r.Seeds()
-	return ctx.Err() != nil && !isComplete
+	hasSeedsLeft := len(r.completed) < r.Seeds()
+	if r.For == 0 {
+		return hasSeedsLeft
+	}
+	return ctx.Err() != nil || hasSeedsLeft && r.timeLeft() > 0
 }
 
 // resume reads the lines that are already in the results file, so that their seeds are not run again.

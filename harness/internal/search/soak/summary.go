@@ -44,7 +44,7 @@ type Summary struct {
 	Speed      Speed           `json:"speed"`
 	// MissingShards lists the first few shards for which [Merge] found no run.
 	MissingShards []Shard `json:"-"`
-	// Unfinished lists the directories whose soak is still running, or was interrupted, killed or aborted.
+	// Unfinished lists the directories whose soak is still running, or was interrupted, killed, aborted or stopped by --first.
 	Unfinished []string `json:"-"`
 	// CutOff lists the directories whose soak has ended, but whose results file lacks some of its runs.
 	CutOff []string `json:"-"`
