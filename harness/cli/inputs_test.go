@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -183,7 +184,11 @@ func writeRecord(t *testing.T, name string) {
 
 func TestNoOutputReplacesStandardInput(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for line, content := range map[string]string{"try -": "until 1s", "run calm --exec true --keys -": `{"/a": "1"}`} {
+	inputs := map[string]string{"try -": "until 1s"}
+	if runtime.GOOS == "linux" { // keys from a pipe need /dev/shm
+		inputs["run calm --exec true --keys -"] = `{"/a": "1"}`
+	}
+	for line, content := range inputs {
 		chdirWithFiles(t, map[string]string{"input": content})
 		input, err := os.Open("input")
 		require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +18,9 @@ import (
 // output, so the *** shows that the keys have reached the run.
 func TestPipedKeysReachTheRun(t *testing.T) {
 	testutil.Long(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("keys from a pipe need /dev/shm")
+	}
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
 	defer reader.Close()

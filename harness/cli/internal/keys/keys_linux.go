@@ -7,11 +7,11 @@ import (
 )
 
 func init() {
-	memoryDir = func() (dir string, free uint64) {
+	findMemoryDir = func() (dir string, free int64) {
 		var stat syscall.Statfs_t
 		if dir = runstate.MemoryDir(); syscall.Statfs(dir, &stat) != nil {
 			return "", 0
 		}
-		return dir, stat.Bavail * uint64(stat.Bsize)
+		return dir, int64(stat.Bavail) * int64(stat.Bsize)
 	}
 }

@@ -37,6 +37,7 @@ func export(rest string, kvs ...string) string {
 func withInput(t *testing.T, input string) (*Loader, *bytes.Buffer) {
 	t.Helper()
 
+	useMemoryDir(t, "memory", 1<<30)
 	stderr := &bytes.Buffer{}
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
@@ -136,16 +137,38 @@ func TestKeysAreReadOnceAndReachChild(t *testing.T) {
 	require.Equal(t, []string{"/a"}, cluster.LeasedKeys(w))
 }
 
+// useMemoryDir replaces the machine's directory in memory for the rest of the test.
+func useMemoryDir(t *testing.T, dir string, free int64) {
+	original := findMemoryDir
+	t.Cleanup(func() { findMemoryDir = original })
+	findMemoryDir = func() (string, int64) { return dir, free }
+}
+
 func TestPipedKeysStayInMemory(t *testing.T) {
-	l, stderr := withInput(t, `{"/a": "1"}`)
-	require.Equal(t, "disk", l.DataDir(runner.Embedded, "disk"))
+	l, _ := withInput(t, `{"/a": "1"}`)
+	useMemoryDir(t, "memory", 16<<20)
 	_, err := workloadOf(l, StandardInput)
 	require.NoError(t, err)
+	require.Equal(t, "memory", l.DataDir("disk"))
 
-	defer func(real func() (string, uint64)) { memoryDir = real }(memoryDir)
-	memoryDir = func() (string, uint64) { return "memory", 1 << 30 }
-	require.Equal(t, "memory", l.DataDir(runner.Embedded, "disk"))
-	memoryDir = func() (string, uint64) { return "memory", 64 << 20 }
-	require.Equal(t, "disk", l.DataDir(runner.Embedded, "disk"))
-	require.Contains(t, stderr.String(), "no room in /dev/shm")
+	workers, err := l.Workers(runner.Engine{Kind: runner.Embedded}, 3, 0)
+	require.NoError(t, err)
+	require.Equal(t, 1, workers, "only one run of three members fits")
+	require.ErrorContains(t, l.CheckRoom(runner.Embedded, 6), "enlarge /dev/shm")
+	require.ErrorContains(t, l.CheckRoom(runner.Process, 1), "enlarge /dev/shm")
+}
+
+func TestOnlyPipedKeysNeedAMemoryDir(t *testing.T) {
+	const keys = `{"/a": "1"}`
+	l, _ := withInput(t, keys)
+	useMemoryDir(t, "", 0)
+	_, err := workloadOf(l, StandardInput)
+	require.ErrorContains(t, err, "no writable /dev/shm; if the keys may reach the disk, save them in a file")
+
+	file := filepath.Join(t.TempDir(), "keys.json")
+	require.NoError(t, os.WriteFile(file, []byte(keys), 0o600))
+	_, err = workloadOf(l, file)
+	require.NoError(t, err)
+	require.Equal(t, "disk", l.DataDir("disk"))
+	require.NoError(t, l.CheckRoom(runner.Embedded, 6))
 }

@@ -21,6 +21,11 @@ const (
 	perMemberKey  = 700
 	// perPipedByte is added for a member's database and log, if [Loader.DataDir] keeps them in memory.
 	perPipedByte = 3
+	// A member's files take filesPerMember, and filesPerByte for each byte of keys and values. Six idle members were measured at 4 MB in
+	// all. An etcd binary also preallocates two WAL files of 64 MB each.
+	filesPerMember         = 4 << 20
+	filesPerByte           = 4
+	preallocatedPerProcess = 128 << 20
 	// mappedPerMember is the address space that etcd maps for a database of any size.
 	mappedPerMember = 10 << 30
 )
@@ -28,6 +33,8 @@ const (
 const (
 	memoryHint       = "provide more memory, or load only the prefixes that the program reads"
 	addressSpaceHint = "etcd maps 10 GB for each member, so limit memory with ulimit -d or a cgroup instead"
+	diskHint         = "if the keys may reach the disk, save them in a file, and name that file in --keys"
+	memoryDirHint    = "keys from a pipe must stay off the disk, so enlarge /dev/shm, as with docker run --shm-size; " + diskHint
 )
 
 // demand is what one run needs of a limited resource, and how much there is.
@@ -39,10 +46,15 @@ type demand struct {
 func (d demand) runs() int64 { return d.room / d.need }
 
 func (d demand) String() string {
-	return fmt.Sprintf("a run needs about %s of %s, and %s leaves %s", gigabytes(d.need), d.resource, d.limit, gigabytes(d.room))
+	return fmt.Sprintf("a run needs about %s of %s, and %s leaves %s", formatSize(d.need), d.resource, d.limit, formatSize(d.room))
 }
 
-func gigabytes(n int64) string { return fmt.Sprintf("%.1f GB", float64(n)/(1<<30)) }
+func formatSize(n int64) string {
+	if n < 1<<30 {
+		return fmt.Sprintf("%d MB", n>>20)
+	}
+	return fmt.Sprintf("%.1f GB", float64(n)/(1<<30))
+}
 
 // Workers returns how many runs, each with the given number of etcd members, should execute in parallel so that the keys fit into memory.
 // given is the value of --workers. Zero means the engine's default, both there and in the result. The memory need is only an estimate, so
@@ -73,7 +85,7 @@ func (l *Loader) CheckRoom(engine runner.EngineKind, members int) error {
 }
 
 // tightestDemand returns the memory limit that allows the fewest parallel runs. It includes per-process limits such as ulimit -d, because
-// parallel trials share one process.
+// parallel trials share one process. For keys from a pipe, it also includes the size of the directory in memory.
 func (l *Loader) tightestDemand(engine runner.EngineKind, members int64) demand {
 	none := demand{need: 1, room: proc.UnlimitedMemory}
 	if l == nil {
@@ -93,8 +105,14 @@ func (l *Loader) tightestDemand(engine runner.EngineKind, members int64) demand 
 	member := perMemberByte*size + perMemberKey*int64(len(l.loaded.Values))
 
 	total := base + members*member
-	if l.piped > 0 {
+	files := none
+	if l.memoryDir != "" {
 		total += members * perPipedByte * size
+		each := filesPerMember + filesPerByte*size
+		if engine == runner.Process {
+			each += preallocatedPerProcess
+		}
+		files = demand{"space", l.memoryDir, memoryDirHint, members * each, l.memoryDirRoom}
 	}
 
 	inProcess := members
@@ -109,5 +127,6 @@ func (l *Loader) tightestDemand(engine runner.EngineKind, members int64) demand 
 		{"memory", "the cgroup's limit", memoryHint, total, max(0, l.room.Cgroup-kept)},
 		{"memory", "ulimit -d", memoryHint, process, l.room.Data},
 		{"address space", "ulimit -v", addressSpaceHint, process + inProcess*mappedPerMember, l.room.AddressSpace},
+		files,
 	}, func(a, b demand) int { return cmp.Compare(a.runs(), b.runs()) })
 }
