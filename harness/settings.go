@@ -117,12 +117,7 @@ func compareWithDefaults(ctx context.Context, e Engine, s Scenario, c Candidate,
 	plain := Execute(ctx, e, s, c, o)
 	r.Wall += plain.Wall
 
-	isOtherProblem := func(v record.Verdict) bool {
-		isSame := func(w record.Verdict) bool {
-			return v.Check == w.Check && rank.NarrowestEntry(v) == rank.NarrowestEntry(w)
-		}
-		return !slices.ContainsFunc(r.Failed(), isSame)
-	}
+	isOtherProblem := func(v record.Verdict) bool { return !r.hasProblem(v) }
 	switch {
 	case !plain.hasVerdict():
 		r.noteImplicitSettings("a repetition with clientv3's defaults gave no verdict: " + rank.Headline(plain.Cause))
@@ -136,9 +131,8 @@ func compareWithDefaults(ctx context.Context, e Engine, s Scenario, c Candidate,
 
 func (r *Result) hasVerdict() bool { return r.Outcome == record.Passed || r.Outcome == record.Failed }
 
-// RequireChosenSettings makes r not judged if it has no new failure, but may have relied on settings that the user has not chosen. Call it
-// after setting Known, because a known failure would otherwise hide that.
-func (r *Result) RequireChosenSettings() {
+// requireChosenSettings makes r not judged if it has no new failure, but may have relied on settings that the user has not chosen.
+func (r *Result) requireChosenSettings() {
 	isAccepted := r.Outcome == record.Passed || r.Known
 	if i := slices.IndexFunc(r.Verdicts, isSettingsNote); isAccepted && i >= 0 {
 		r.withdraw(record.NotJudged, "not tested: "+r.Verdicts[i].Evidence+"; "+settingsAdvice)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -78,6 +79,55 @@ func TestCommitAcknowledgedAfterStallCounts(t *testing.T) {
 	r.Record.Commits = []record.Commit{{Begun: time.Second, At: 3 * time.Second, Cluster: "alpha", Subject: one, Value: "1", Revision: 2}}
 	r.applyStall(&StalledError{Late: time.Second, Slack: time.Second / 2, At: 2 * time.Second, before: recordUntil(2 * time.Second)})
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+}
+
+func TestKnownFailureDoesNotHideWhatAStallDiscards(t *testing.T) {
+	one := Subject{Kind: "counter", Name: "one"}
+	// The view shows a value that nobody has written, which is a failure at 1 s.
+	recordUntil := func(end time.Duration) *record.Record {
+		return &record.Record{
+			Run: &record.Run{
+				Timing: bound.Compressed(), Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1"}}}, End: end,
+				Kinds: []record.Kind{{Name: "counter"}},
+			},
+			Manager: 1, ManagerClose: -1, ManagerClosed: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
+			Views: []record.View{{At: time.Second, Cluster: "alpha", Changes: []record.Change{{Subject: one, Value: "1"}}}},
+		}
+	}
+	leak := []record.Verdict{{Check: "leaks", Outcome: record.Failed}}
+
+	for name, c := range map[string]struct {
+		later              []record.Verdict
+		isKnown, isStarved bool
+		want               record.Outcome
+	}{
+		"is not judged if a failure follows a known one":      {later: leak, isKnown: true, want: record.NotJudged},
+		"is not judged if the control client was starved":     {isKnown: true, isStarved: true, want: record.NotJudged},
+		"stays known if nothing else has failed":              {isKnown: true, want: record.Failed},
+		"stays failed if the failure before the stall is new": {later: leak, want: record.Failed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var r Result
+			r.judge(recordUntil(2*time.Second), nil)
+			var known rank.KnownList
+			if c.isKnown {
+				known = rank.ParseKnown(r.FailedChecks())
+			}
+			r.Verdicts = append(r.Verdicts, c.later...)
+
+			r.applyStall(&StalledError{Late: time.Second, At: 3 * time.Second, before: recordUntil(2 * time.Second), starved: c.isStarved})
+			require.Equal(t, record.Failed, r.Outcome)
+			series := Result{Outcome: record.Failed, Verdicts: r.Failed()[:1], Trials: []*Result{new(r)}}
+			series.Verdicts[0].BeforeStall = false // a series lists each problem once, perhaps from another trial
+
+			for _, r := range []*Result{&r, &series} {
+				r.Known = known.Mark("", r.Outcome, r.Verdicts)
+				r.WithdrawDoubtfulPass()
+				require.Equal(t, c.want, r.Outcome, r.String())
+				require.Equal(t, c.isKnown && c.want == record.Failed, r.Known)
+			}
+		})
+	}
 }
 
 func TestRepeatRetriesOnlyStalledRuns(t *testing.T) {

@@ -270,3 +270,20 @@ func TestMergeOfCutOffResultsIsNotJudged(t *testing.T) {
 		})
 	}
 }
+
+func TestMergeDoesNotAcceptARunThatLostFailures(t *testing.T) {
+	known := filepath.Join(t.TempDir(), "known.txt")
+	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill"), 0o644))
+	run := failedRun(1, "Kill")
+	require.Equal(t, exitPassed, call(t.Context(), "merge", writeShard(t, soak.Shard{}, run), "--known", known).code)
+
+	run.Failed[0].BeforeStall = true
+	dir := writeShard(t, soak.Shard{}, run)
+	require.Equal(t, exitFailed, call(t.Context(), "merge", dir).code)
+
+	junit := filepath.Join(t.TempDir(), "night.xml")
+	c := call(t.Context(), "merge", dir, "--known", known, "--junit", junit)
+	require.Equal(t, exitNotJudged, c.code, c.stderr)
+	require.Contains(t, c.stderr, "seed 1 was judged only until the machine stalled")
+	require.Contains(t, readText(t, junit), "<error ")
+}

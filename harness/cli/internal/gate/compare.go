@@ -82,7 +82,7 @@ func (b *Build) Compare(ctx context.Context, s Subject, r *harness.Result) {
 		*r = *harness.NotJudged(*r, runner.ErrInterrupted)
 		r.Known, r.Verdicts = false, nil
 	default:
-		r.RequireChosenSettings()
+		r.WithdrawDoubtfulPass()
 	}
 }
 

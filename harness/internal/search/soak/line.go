@@ -73,10 +73,11 @@ type Failure struct {
 	Trigger string `json:"trigger,omitempty"`
 	// Schedule is set if the failure has a schedule of its own, such as one fault of the run's schedule that fails alone.
 	Schedule string `json:"trial,omitempty"`
-	// Baseline, BaselineNote, BeforeFault and EndedRun are copied from the [record.Verdict].
+	// Baseline, BaselineNote, BeforeFault, BeforeStall and EndedRun are copied from the [record.Verdict].
 	Baseline     string `json:"baseline,omitempty"`
 	BaselineNote string `json:"baseline_note,omitempty"`
 	BeforeFault  bool   `json:"before_fault,omitempty"`
+	BeforeStall  bool   `json:"before_stall,omitempty"`
 	EndedRun     bool   `json:"ended_run,omitempty"`
 	// File is the name of the unshrunk schedule in the soak's directory. One failure of each old or no worse problem has one.
 	File string `json:"file,omitempty"`
@@ -86,7 +87,7 @@ func failureFrom(v record.Verdict) Failure {
 	return Failure{
 		Check: v.Check, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Finding: v.Finding, Rule: v.Rule,
 		Schedule: v.Trial, Trigger: v.Trigger, Baseline: v.Baseline, BaselineNote: v.BaselineNote, BeforeFault: v.BeforeFault,
-		EndedRun: v.EndedRun,
+		BeforeStall: v.BeforeStall, EndedRun: v.EndedRun,
 	}
 }
 
@@ -108,7 +109,7 @@ func (f Failure) verdict() record.Verdict {
 	return record.Verdict{
 		Check: f.Check, Outcome: record.Failed, Evidence: f.Evidence, Diagnosis: f.Diagnosis, Symptom: f.Symptom, Finding: f.Finding,
 		Rule: f.Rule, Trigger: f.Trigger, Baseline: f.Baseline, BaselineNote: f.BaselineNote, BeforeFault: f.BeforeFault,
-		EndedRun: f.EndedRun,
+		BeforeStall: f.BeforeStall, EndedRun: f.EndedRun,
 	}
 }
 
