@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -137,5 +138,26 @@ func TestGoCodeReadsRelativeFiles(t *testing.T) {
 	for _, kind := range []EngineKind{Virtual, Embedded} {
 		r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: kind}, Client: Client{Name: "shop"}})
 		require.Contains(t, r.String(), "its last output: limit: 17", kind)
+	}
+}
+
+func TestStallAfterKnownFailureIsRetried(t *testing.T) {
+	for _, c := range []struct {
+		known       string
+		beforeStall bool
+		wantRetries int
+	}{
+		{"freshness", true, maxStalls},
+		{"freshness", false, 0},
+		{"leaks", true, 0},
+	} {
+		failure := record.Verdict{Check: "freshness", Outcome: record.Failed, BeforeStall: c.beforeStall}
+		r := &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{failure}, Stalled: &harness.StalledError{Late: time.Second}}
+		spec := programSpec()
+		spec.Known = rank.ParseKnown([]string{c.known})
+
+		retries := 0
+		scriptedWorker(t, "", childMessage{Result: r}).RunAll(t.Context(), []Spec{spec}, func(string) { retries++ })
+		require.Equal(t, c.wantRetries, retries, c)
 	}
 }
