@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -107,10 +105,11 @@ func missReason(r *record.Record) string {
 			faults[0].Text, why, faults[0].Scope.Cluster)
 	}
 
-	if slices.ContainsFunc(hits, func(f record.Fault) bool { return shortReason(r, f) == "" }) {
+	recoveries := r.AllRecoveries("")
+	if slices.ContainsFunc(hits, func(f record.Fault) bool { return shortReason(r, recoveries, f) == "" }) {
 		return ""
 	}
-	return "no fault lasted long enough; not tested: " + shortReason(r, hits[0])
+	return "no fault lasted long enough; not tested: " + shortReason(r, recoveries, hits[0])
 }
 
 // sawTraffic reports whether the harness has seen a manager use etcd. A controller does so through its API server.
@@ -140,34 +139,4 @@ func alwaysMissed(r *record.Record, text string) bool {
 		}
 	}
 	return hits <= 0
-}
-
-// shortReason returns why a fault was too short to test the manager, or "" if it was long enough. With a user limit, the user has said how
-// long the manager may take, so no fault is too short.
-func shortReason(r *record.Record, f record.Fault) string {
-	if r.Timing.Within > 0 || f.Bound.Name == record.UserLimit {
-		return ""
-	}
-	for _, short := range r.Scenario.ShortFaults {
-		if short.Text == f.Text && short.From == f.From {
-			return short.Why
-		}
-	}
-	return cmp.Or(tooShortForProbes(r, f), tooShortToStall(r, f))
-}
-
-// tooShortToStall returns why a fault ended before the manager could have noticed it, or "". That is so if it only held up messages, and
-// for no longer than a view may always lag. A fault that hits no watch matters as soon as it can cause an election.
-func tooShortToStall(r *record.Record, f record.Fault) string {
-	length := r.Ended(f.To) - f.From
-	harmless := r.Timing.Election
-	if hitsWatch(r, f) {
-		harmless = r.Bounds().SteadyStateLimit()
-	}
-	onlyHoldsUp := runstate.CanStall(f.Scope) && !endsConnection(r, f)
-	if length > harmless || !onlyHoldsUp || faultkind.Of(f.Name).Is(faultkind.Once) {
-		return ""
-	}
-	return fmt.Sprintf("failover, since %s ended after only %v; keep the fault for longer than the failover bound of %v",
-		f.Name, length.Round(time.Millisecond), r.Bounds().FailoverBound(1).Round(time.Second/10))
 }

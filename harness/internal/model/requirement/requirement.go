@@ -25,8 +25,6 @@ type Set struct {
 	IgnoresDroppedFacts bool
 	// MessageFaults lists the faults that act on only one kind of request, or on progress responses.
 	MessageFaults []MessageFault
-	// ShortFaults lists the faults that were healed before their failover bound had passed, while a view was still stalling.
-	ShortFaults []ShortFault
 	// WrittenKeys lists the single keys that the manager both followed and wrote.
 	WrittenKeys []string
 	// KeptKeys lists the own keys that the manager has given up, although another run has shown that it keeps them on healthy clusters.
@@ -39,13 +37,6 @@ type Set struct {
 
 // IsZero reports whether r has no requirements and no reason to skip the run.
 func (r Set) IsZero() bool { return len(r.Requirements)+len(r.Skips) == 0 && !r.SkipUntested }
-
-// ShortFault is a fault that ended too early to show whether the manager fails over.
-type ShortFault struct {
-	Text string        // the fault's expression
-	From time.Duration // when it began
-	Why  string        // how long it lasted, and how long it should last
-}
 
 // MessageFault is a fault that has an effect only if a message reaches its failpoint.
 type MessageFault struct {

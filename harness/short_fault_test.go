@@ -1,0 +1,56 @@
+package harness_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+func executeSchedule(t *testing.T, text string, c harness.Candidate) *harness.Result {
+	t.Helper()
+	s, err := schedule.Parse(text)
+	require.NoError(t, err)
+	return harness.Execute(t.Context(), virtual.New(t, 1), s.Scenario("a-test"), c, harness.Options{Seed: 1})
+}
+
+// etcd commits nothing until it has elected another leader. A client that waits for the hang to end must not pass because of that.
+func TestWaitingOutAShortHangIsNotJudged(t *testing.T) {
+	for _, length := range []string{"2100ms", "2600ms", "3100ms", "3600ms", "5s"} {
+		t.Run(length, func(t *testing.T) {
+			r := executeSchedule(t, "cluster alpha 3; watch alpha/leader; 0s for "+length+" HangDisk(alpha/leader)", counters.Watching())
+			require.Equal(t, record.NotJudged, r.Outcome, r)
+			require.Contains(t, r.Cause, "no fault lasted long enough")
+			require.Contains(t, r.Cause, "keep the fault for")
+		})
+	}
+}
+
+func TestFaultWithoutAnUpdateToMiss(t *testing.T) {
+	watcher := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
+	for name, test := range map[string]struct {
+		steps string
+		want  record.Outcome
+		cause string
+	}{
+		"is not judged while the workload rests": {
+			"cluster alpha 3; 1s for 40s Rest(alpha); 3s for 30s HangDisk(alpha/m1)", record.NotJudged, "let the workload write during",
+		},
+		"is not judged if the updates resume just before its end": {
+			"cluster alpha 3; 1s for 31s Rest(alpha); 3s for 30s HangDisk(alpha/m1)", record.NotJudged, "let the workload write during",
+		},
+		"tests the return from a long outage": {"cluster alpha 1; 3s for 30s HangDisk(alpha/m1)", record.Passed, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := executeSchedule(t, test.steps+"; watch alpha/m1", watcher)
+			require.Equal(t, test.want, r.Outcome, r)
+			require.Contains(t, r.Cause, test.cause)
+		})
+	}
+}
