@@ -1,0 +1,48 @@
+package schedule_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/schedule"
+)
+
+func TestPartsLeaveOutTheFaultsAndTheRival(t *testing.T) {
+	const (
+		rival = "0s for 9s Rival()"
+		rest  = "1s for 9s Rest(alpha)"
+		kill  = "2s for 5s Kill(alpha/m1)"
+		lose  = "3s LoseLease(alpha)"
+	)
+	for name, test := range map[string]struct {
+		whole string
+		want  []string
+	}{
+		"one fault":           {kill, nil},
+		"only faults":         {kill + ";" + lose, []string{kill, lose}},
+		"neither":             {rest + "; 2s Apply(beta)", nil},
+		"only a rival":        {rival, nil},
+		"a fault and a rest":  {rest + ";" + kill, []string{rest}},
+		"a rival and a rest":  {rival + ";" + rest, []string{rest}},
+		"a rival and a fault": {rival + ";" + kill, []string{rival, kill}},
+		"all three":           {rival + ";" + rest + ";" + kill, []string{rival + ";" + rest, rest + ";" + kill, rest}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			parse := func(steps string) schedule.Schedule {
+				s, err := schedule.Parse("cluster alpha 3; cluster beta 3; watch alpha/m2; until 1m; " + steps)
+				require.NoError(t, err)
+				return s
+			}
+
+			var want, got []string
+			for _, steps := range test.want {
+				want = append(want, parse(steps).Line())
+			}
+			for _, part := range parse(test.whole).Parts() {
+				got = append(got, part.Line())
+			}
+			require.Equal(t, want, got)
+		})
+	}
+}
