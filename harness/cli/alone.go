@@ -12,13 +12,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// The time that a client gets for one fault can hide its failure under another. So try and soak rerun a schedule that has passed, with each
-// of its faults alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
+// One step of a schedule can hide a client's failure under another. So try and soak rerun the parts of a schedule that has not failed, such
+// as each fault alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
 
-// failsAlone returns the first of a schedule's [schedule.Schedule.FaultsAlone] that has a new failure, and its result. If there is none,
-// the result is nil. execute must mark the failures that are known, or that the baseline has too.
+// failsAlone returns the first of a schedule's [schedule.Schedule.Parts] that has a new failure, and its result. If there is none, the
+// result is nil. execute must mark the failures that are known, or that the baseline has too.
 func failsAlone(s schedule.Schedule, execute func(schedule.Schedule) *harness.Result) (schedule.Schedule, *harness.Result) {
-	for _, alone := range s.FaultsAlone() {
+	for _, alone := range s.Parts() {
 		if r := execute(alone); r.Outcome == record.Failed && !r.Known {
 			return alone, r
 		}
@@ -34,7 +34,7 @@ func markAlone(r *harness.Result, alone schedule.Schedule) {
 			r.Verdicts[i].Trial = r.Schedule
 		}
 	}
-	r.Verdicts = append(r.Verdicts, runstate.NewNote("the whole schedule passed, so this is the result of one fault alone"))
+	r.Verdicts = append(r.Verdicts, runstate.NewNote("the whole schedule did not fail, so this is the result of a part of it"))
 }
 
 // wasExcused reports whether a run has passed only because the time allowed for a fault excused a violation.
@@ -42,13 +42,16 @@ func wasExcused(r *harness.Result) bool {
 	return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Finding == rule.Excused })
 }
 
-// rerunAlone returns the result of one fault of a run's schedule that fails alone, or nil. If the reruns are interrupted, the result is
-// not judged. A run in real time is expensive, so there the faults are rerun only if a violation was excused.
+// rerunAlone returns the result of a part of a run's schedule that fails alone, or nil. If the reruns are interrupted, the result is
+// not judged. A run in real time is expensive, so there the parts are rerun only if a violation was excused.
 func (b *batchRunner) rerunAlone(
 	ctx context.Context, one run, r *harness.Result, execute func(runner.Spec) *harness.Result,
 ) *harness.Result {
 	isWorthwhile := one.Engine.Kind == runner.Virtual || wasExcused(r)
-	if !b.rerunsFaults || r.Outcome != record.Passed || !isWorthwhile {
+	// A run that is not judged has verdicts if it was completed, as when its faults were too short. Such a fault can still hide a bug.
+	isUntested := r.Outcome == record.NotJudged && len(r.Verdicts) > 0
+	mayHideFailure := r.Outcome == record.Passed || isUntested
+	if !b.rerunsFaults || !mayHideFailure || !isWorthwhile {
 		return nil
 	}
 

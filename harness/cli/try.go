@@ -31,7 +31,8 @@ func newTry(c Catalogue) *cobra.Command {
 			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
 			"faults, and docs/reference/schedules.md has the syntax. A schedule may name a Go manager, a workload, a seed " +
 			"and limits; flags override them.\n\n" +
-			"A second fault can hide a bug. So if a schedule with several faults passes, try runs it again with each fault alone.\n\n" +
+			"A second step can hide a bug. So unless a schedule fails, try runs it again with each fault alone, without its faults, and " +
+			"without its Rival.\n\n" +
 			knownHelp + exitStatusHelp,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n" +
 			"  try '5s for 30s Isolate(alpha/leader); 12s Compact(alpha)'\n" +
@@ -48,7 +49,7 @@ func newTry(c Catalogue) *cobra.Command {
 	}
 	a.clientFlags.add(try, c)
 	a.add(try)
-	try.Flags().BoolVar(&onlyWhole, "whole", false, "do not rerun each fault alone, as for the baseline of --against")
+	try.Flags().BoolVar(&onlyWhole, "whole", false, "do not rerun the parts of the schedule, as for the baseline of --against")
 	return try
 }
 
