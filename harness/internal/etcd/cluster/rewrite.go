@@ -86,10 +86,6 @@ func (c *Cluster) tailStart(r delivery.Range) string {
 	return r.Key
 }
 
-// maxRanges limits how many ranges Rewrite updates, so that all updates fit into one transaction. The first ranges that have a suitable key
-// are used.
-const maxRanges = 64
-
 // Rewrite starts a workload program that keeps putting one key of each followed range again, with the key's current value. That creates new
 // revisions for the manager to receive, without any value that its parser could reject.
 func Rewrite(c *Cluster, followed func() []delivery.Range) {
@@ -101,9 +97,6 @@ func Rewrite(c *Cluster, followed func() []delivery.Range) {
 			before := chosen
 			chosen = map[delivery.Range]string{}
 			for _, r := range followed() {
-				if len(chosen) == maxRanges {
-					break
-				}
 				key := before[r]
 				if key == "" {
 					key, _ = RewritableKey(ctx, c, r)
@@ -112,14 +105,31 @@ func Rewrite(c *Cluster, followed func() []delivery.Range) {
 					chosen[r] = key
 				}
 			}
-			if len(chosen) > 0 {
-				done := l.rewrite(ctx, slices.Compact(slices.Sorted(maps.Values(chosen))), n)
-				maps.DeleteFunc(chosen, func(_ delivery.Range, key string) bool { return !slices.Contains(done, key) })
+			for _, keys := range dueBatches(slices.Compact(slices.Sorted(maps.Values(chosen))), n) {
+				done := l.rewrite(ctx, keys, n)
+				isGone := func(_ delivery.Range, key string) bool { return slices.Contains(keys, key) && !slices.Contains(done, key) }
+				maps.DeleteFunc(chosen, isGone)
 			}
 		}
 		return ctx.Err()
 	}}
 	c.run.Go(func(ctx context.Context) { c.runProgram(ctx, program) })
+}
+
+// dueBatches returns the keys that the nth round of [Rewrite] updates, in batches that each fit into a transaction. Up to 256 keys are all
+// updated in each round. More keys take turns, because the cost of judging a run grows with the number of updates times the number of
+// watches. For example, each of 1,000 keys is updated in every fourth round.
+//
+// The batch with the first key is always due, and comes last, so that the key of [SampleRewrittenKey] gets an update in each round.
+func dueBatches(keys []string, n int) (due [][]string) {
+	const keysPerBatch, keysPerRound = 64, 256
+	turns := (len(keys) + keysPerRound - 1) / keysPerRound
+	for i, batch := range slices.Backward(slices.Collect(slices.Chunk(keys, keysPerBatch))) {
+		if i == 0 || i%turns == n%turns {
+			due = append(due, batch)
+		}
+	}
+	return due
 }
 
 // rewrite puts again those of the keys that still exist without a lease, and returns them. It uses WithIgnoreValue, so it never undoes a
