@@ -177,11 +177,14 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 		w.index = s.pending[0].index
 		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
 		s.logConfirmation(w, create)
-		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
-			w.keyRange = &delivery.Range{Key: w.key, End: string(create.GetRangeEnd())}
-			start := delivery.Start{
-				Range: *w.keyRange, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader,
-			}
+		keys := delivery.Range{Key: w.key, End: string(create.GetRangeEnd())}
+		switch {
+		case r.GetCanceled():
+		case slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT):
+			s.caller.log(func(l *delivery.Log) { l.RecordDeletionWatch(keys) })
+		default:
+			w.keyRange = &keys
+			start := delivery.Start{Range: keys, Revision: w.start, FromNow: create.GetStartRevision() == 0, RequireLeader: s.requireLeader}
 			s.caller.log(func(l *delivery.Log) { l.RecordWatch(s.caller.process, start) })
 		}
 	}
