@@ -114,7 +114,7 @@ func compareWithDefaults(ctx context.Context, e Engine, s Scenario, c Candidate,
 	s.onEnd = nil
 	s.logTail = nil
 	o.Logs = ""
-	plain := Execute(ctx, e, s, c, o)
+	plain := executeWithSettings(ctx, e, s, c, o)
 	r.Wall += plain.Wall
 
 	isOtherProblem := func(v record.Verdict) bool { return !r.hasProblem(v) }

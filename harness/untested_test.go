@@ -3,6 +3,7 @@ package harness_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // leasing returns a client that puts a key under a lease with the given TTL in seconds. The client never renews the lease, and revokes it
@@ -162,4 +164,71 @@ func TestWatchThatOpensAfterTheFirstFaultNeedsAnUpdate(t *testing.T) {
 	})
 	require.Equal(t, record.NotJudged, r.Outcome, r)
 	require.Contains(t, r.Cause, "its watch of /peers/* got no update")
+}
+
+func TestKnownLineAcceptsOnlyItsIdleWatch(t *testing.T) {
+	const both = "idle-watch: /stop/*\nidle-watch: /peers/*"
+	leaking := func(context.Context, *clientv3.Client) error {
+		go time.Sleep(time.Hour)
+		return nil
+	}
+	for name, test := range map[string]struct {
+		known string
+		more  []clientCode
+		want  record.Outcome
+		text  string
+	}{
+		"no line":           {want: record.NotJudged, text: "“idle-watch: /peers/*”"},
+		"one of two lines":  {known: "idle-watch: /peers/*", want: record.NotJudged, text: "its watch of /stop/* got no update"},
+		"a wider range":     {known: "idle-watch: /*", want: record.NotJudged, text: "its watch of /peers/*, /stop/* got no update"},
+		"another candidate": {known: "idle-watch: /peers/*\n[other] idle-watch: /stop/*", want: record.NotJudged, text: "/stop/*"},
+		"both lines":        {known: both, want: record.Passed, text: "not tested: its watch of /peers/*, /stop/*, which is known"},
+		"a failure":         {known: both, more: []clientCode{leaking}, want: record.Failed, text: "leaks"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			code := append(test.more, watching("/shop/", time.Hour), watching("/peers/", time.Hour), watching("/stop/", time.Hour))
+			client := harness.NewClient("mine", concurrently(code...), harness.Keys(shopKeys))
+			s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}
+			r := harness.Execute(t.Context(), virtual.New(t, 1), s, client, harness.Options{Seed: 1, Known: test.known})
+			require.Equal(t, test.want, r.Outcome, r)
+			require.False(t, r.Known)
+			require.Contains(t, r.String(), test.text)
+		})
+	}
+}
+
+func TestEachOfManyWatchesGetsUpdates(t *testing.T) {
+	testutil.SkipIfShort(t)
+	keys := map[string]string{}
+	var watches []clientCode
+	for i := range 300 { // more than one round of rewrites updates
+		prefix := fmt.Sprintf("/tenants/%d/", i)
+		keys[prefix+"limit"] = "17"
+		watches = append(watches, watching(prefix, time.Hour))
+	}
+	r := execute(t, oneMember, harness.NewClient("mine", concurrently(watches...), harness.Keys(keys)), startManager)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.NotContains(t, r.String(), "not tested")
+}
+
+func TestWatchOfDeletionsOnlyIsSkipped(t *testing.T) {
+	read := func(ctx context.Context, c *clientv3.Client) error {
+		_, err := c.Get(ctx, "/shop/", clientv3.WithPrefix())
+		<-ctx.Done()
+		return err
+	}
+	watchDeletions := func(ctx context.Context, c *clientv3.Client) error {
+		for range c.Watch(ctx, "/shop/", clientv3.WithPrefix(), clientv3.WithFilterPut()) {
+		}
+		return nil
+	}
+
+	r := execute(t, oneMember, harness.NewClient("mine", concurrently(read, watchDeletions), harness.Keys(shopKeys)), startManager)
+	require.Equal(t, record.Skipped, r.Outcome, r)
+	require.False(t, r.Usage)
+	require.Contains(t, r.Cause, "it watches only the deletions in /shop/*")
+
+	r = execute(t, oneMember, harness.NewClient("mine", read, harness.Keys(shopKeys)), startManager)
+	require.True(t, r.Usage, r)
+	require.Contains(t, r.Cause, "neither watches nor polls it")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -14,44 +15,43 @@ import (
 // This file finds the ranges that a manager followed, but in which nothing was committed. A bug in the code that follows such a range
 // cannot show in the run.
 
-// idleRangeVerdicts returns a "not tested" verdict that names the followed ranges that got no update, if there are any.
-func idleRangeVerdicts(rec *record.Record) []record.Verdict {
+// idleRangeVerdicts returns a "not tested" verdict for the watched ranges that got no update, and one for such polled ranges. The first
+// keeps the run from passing; see [rank.KnownList.JudgeIdleWatches]. The second does not, because a health check often reads a key that
+// does not exist.
+func idleRangeVerdicts(rec *record.Record) (verdicts []record.Verdict) {
 	watched, polled := idleRanges(rec)
-	var verdicts []record.Verdict
-	for _, why := range []string{idleReason(rec, "watch", watched), idleReason(rec, "poll", polled)} {
-		if why != "" {
-			verdicts = append(verdicts, record.Verdict{Check: rule.Fresh, Outcome: record.Skipped, Rule: rule.Untested, Evidence: why})
-		}
+	untested := record.Verdict{Check: rule.Fresh, Outcome: record.Skipped, Rule: rule.Untested}
+	if len(watched) > 0 {
+		v := untested
+		v.IdleWatches = idleAdvice(rec, watched)
+		v.Evidence = rank.DescribeIdle("watch", v.IdleWatches)
+		verdicts = append(verdicts, v)
+	}
+	if len(polled) > 0 {
+		untested.Evidence = rank.DescribeIdle("poll", idleAdvice(rec, polled))
+		verdicts = append(verdicts, untested)
 	}
 	return verdicts
 }
 
-// idleWatchReason returns why the run has not tested one of the manager's watches, or "" if each got an update. A poll without updates is
-// no such reason, because a health check often reads a key that does not exist.
-func idleWatchReason(rec *record.Record) string {
-	watched, _ := idleRanges(rec)
-	return idleReason(rec, "watch", watched)
-}
-
-// idleReason names the ranges, and the key that the user should add to test them. It returns "" if there are no ranges.
-func idleReason(rec *record.Record, how string, idle []delivery.Range) string {
-	if len(idle) == 0 {
-		return ""
-	}
-
-	first := slices.MinFunc(idle, func(a, b delivery.Range) int { return strings.Compare(a.Key, b.Key) })
-	key := first.Key
-	if first.End != "" {
-		key = strings.TrimRight(key, "\x00") + "example"
-	}
-
+// idleAdvice returns, for the name of each range, how the user can add a key that tests the range.
+func idleAdvice(rec *record.Record, idle []delivery.Range) map[string]string {
 	advice := "add a key without a lease there, such as %s, with --keys"
 	if !rec.Viewless {
 		advice = "add a --write there whose value it shows, such as one for %s"
 	} else if !rec.Outlives {
 		advice = "add a key without a lease there, such as %s, with harness.Keys in the candidate's Workloads"
 	}
-	return fmt.Sprintf("its %s of %s got no update; "+advice, how, delivery.List(idle), format.Value(key))
+
+	byName := map[string]string{}
+	for _, r := range idle {
+		key := r.Key
+		if r.End != "" {
+			key = strings.TrimRight(key, "\x00") + "example"
+		}
+		byName[r.Name()] = fmt.Sprintf(advice, format.Value(key))
+	}
+	return byName
 }
 
 // idleRanges returns the ranges that the manager watched and those that it polled, without getting an update.

@@ -14,7 +14,8 @@ import (
 //
 //   - A built-in scenario that cannot affect this manager is skipped, because the user can do nothing about it.
 //   - A schedule that the user wrote is not judged if it missed the manager, because the user can correct it.
-//   - Any run is not judged if one of the manager's watches got no update.
+//
+// Whether a watch without updates takes a pass back depends on the known lines, so package rank decides that later.
 func (j *Judgement) requireTested(r *record.Record) {
 	passedOrSkipped := j.Outcome == record.Passed || j.Outcome == record.Skipped
 	if !passedOrSkipped || len(j.Verdicts) == 0 || r.Trial != nil {
@@ -26,9 +27,6 @@ func (j *Judgement) requireTested(r *record.Record) {
 	}
 	if r.Scenario.MustHit {
 		j.withhold(missReason(r))
-	}
-	if j.Outcome == record.Passed {
-		j.withhold(idleWatchReason(r))
 	}
 }
 

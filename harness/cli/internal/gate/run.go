@@ -65,7 +65,11 @@ func runProgram(ctx context.Context, path string, s Subject) (sample, error) {
 	if runs[0].Outcome == "" {
 		return sample{}, fmt.Errorf("its command %s printed no outcome", args[0])
 	}
-	return runs[0], nil
+
+	old := runs[0]
+	// The baseline does not get the known lines, so apply those for idle watches here.
+	old.Outcome, old.Cause = s.Known.JudgeIdleWatches(old.Outcome, old.Cause, old.Verdicts)
+	return old, nil
 }
 
 // lacks returns a phrase that names the spec's manager, workload, scenario or fault that the baseline does not have, or "" if nothing is

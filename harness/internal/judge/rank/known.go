@@ -25,6 +25,7 @@ import (
 //	freshness: HangDisk on the watched leader   the failures of a check that a soak has shrunk to this cause
 //	hung-leader-disk: stale-watch, honesty      problems and checks, in one scenario
 //	hung-leader-disk: isolation: stale-view     a problem, in one check of one scenario
+//	idle-watch: /shutdown                       no failure, but a watch of this range that gets no update; see idle.go
 //	[election] stale-watch                      any of these forms, for one candidate
 
 // Undiagnosed stands for all failures that no diagnosis fits.
@@ -108,6 +109,9 @@ func parseLine(line string) (entries []KnownEntry) {
 	if !scoped || scope == "" {
 		scope, rest = "", line
 	}
+	if scope == idleWatch { // the name of a range may contain commas and colons
+		return []KnownEntry{{Scope: scope, Name: rest}}
+	}
 	lastCheck := "" // a check applies to all problems after it, up to the next check
 	for name := range strings.SplitSeq(rest, ",") {
 		// Drop a suffix that was copied from the table of "stormwatch run", as in "freshness by 10.8s".
@@ -167,6 +171,10 @@ func (e KnownEntry) IsProblem() bool { return slices.Contains(problems, e.Name) 
 func (e KnownEntry) Validate(scenarios []string) error {
 	isName := slices.Contains(allNames, e.Name)
 	switch {
+	case e.IsIdleWatch() && (e.Name == "" || strings.Contains(e.Name, " ")):
+		return fmt.Errorf("%.100q: want one range as a run prints it, such as %s: /shutdown", e, idleWatch)
+	case e.IsIdleWatch():
+		return nil
 	case e.Check != "" && !slices.Contains(checks, e.Check):
 		return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("check", e.Check, checks))
 	case e.Check != "" && slices.Contains(recordChecks, e.Scope) && !slices.Contains(scenarios, e.Scope):
@@ -207,6 +215,8 @@ type Failure struct {
 func (e KnownEntry) Accepts(f Failure) bool {
 	problem := e.namesProblem(f.Verdict)
 	switch {
+	case e.IsIdleWatch():
+		return false
 	case e.Check != "":
 		return problem && e.Scope == f.Scenario && e.Check == f.Check
 	case e.Scope == "":

@@ -146,12 +146,18 @@ func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, wh
 	var elsewhere []string
 	for _, candidate := range slices.Sorted(maps.Keys(byCandidate)) {
 		var all []rank.Failure
+		var idle rank.KnownList
 		for _, r := range byCandidate[candidate] {
+			for _, e := range rank.ProposeIdleWatches(r.Verdicts) {
+				if !slices.Contains(idle, e) {
+					idle = append(idle, e)
+				}
+			}
 			for _, v := range failures(r) {
 				all = append(all, rank.Failure{Verdict: v, Scenario: r.Scenario})
 			}
 		}
-		for _, e := range rank.ProposeKnown(all) {
+		for _, e := range append(rank.ProposeKnown(all), idle...) {
 			e.Candidate = candidate
 			entries = append(entries, e)
 		}
@@ -169,6 +175,9 @@ func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, wh
 	}
 	if slices.ContainsFunc(entries, rank.KnownEntry.IsOfScenario) {
 		fmt.Fprintln(out, "A line that begins with a scenario accepts its problem only there. For a soak, leave the scenario out.")
+	}
+	if slices.ContainsFunc(entries, rank.KnownEntry.IsIdleWatch) {
+		fmt.Fprintln(out, rank.IdleWatchWarning)
 	}
 	fmt.Fprintf(out, "To accept the new failures, add these lines to %s:\n", where)
 	for _, e := range entries {
