@@ -104,7 +104,7 @@ func (s *Summary) applyEntries(entries []rank.KnownEntry, cases []failureCase) (
 		// If there are several candidates, another one may need a line that names none.
 		mayApplyElsewhere := e.IsOfScenario() || e.Candidate == "" && s.Candidate != ""
 		switch {
-		case len(problems) == 0 && !mayApplyElsewhere:
+		case len(problems) == 0 && !mayApplyElsewhere && !e.IsIdleWatch():
 			s.Gone = append(s.Gone, e.String())
 		case len(problems) > 1:
 			s.Replacements[e.String()] = slices.Sorted(maps.Keys(problems))
