@@ -201,7 +201,7 @@ func TestEachOfManyWatchesGetsUpdates(t *testing.T) {
 	testutil.SkipIfShort(t)
 	keys := map[string]string{}
 	var watches []clientCode
-	for i := range 300 { // more than one round of rewrites updates
+	for i := range 200 { // more than one round of rewrites updates
 		prefix := fmt.Sprintf("/tenants/%d/", i)
 		keys[prefix+"limit"] = "17"
 		watches = append(watches, watching(prefix, time.Hour))

@@ -107,7 +107,9 @@ func Rewrite(c *Cluster, followed func() []delivery.Range) {
 			}
 			for _, keys := range dueBatches(slices.Compact(slices.Sorted(maps.Values(chosen))), n) {
 				done := l.rewrite(ctx, keys, n)
-				isGone := func(_ delivery.Range, key string) bool { return slices.Contains(keys, key) && !slices.Contains(done, key) }
+				isGone := func(_ delivery.Range, key string) bool {
+					return slices.Contains(keys, key) && !slices.Contains(done, key)
+				}
 				maps.DeleteFunc(chosen, isGone)
 			}
 		}
@@ -116,13 +118,13 @@ func Rewrite(c *Cluster, followed func() []delivery.Range) {
 	c.run.Go(func(ctx context.Context) { c.runProgram(ctx, program) })
 }
 
-// dueBatches returns the keys that the nth round of [Rewrite] updates, in batches that each fit into a transaction. Up to 256 keys are all
+// dueBatches returns the keys that the nth round of [Rewrite] updates, in batches that each fit into a transaction. Up to 128 keys are all
 // updated in each round. More keys take turns, because the cost of judging a run grows with the number of updates times the number of
-// watches. For example, each of 1,000 keys is updated in every fourth round.
+// watches. For example, each of 1,000 keys is updated in every eighth round.
 //
 // The batch with the first key is always due, and comes last, so that the key of [SampleRewrittenKey] gets an update in each round.
 func dueBatches(keys []string, n int) (due [][]string) {
-	const keysPerBatch, keysPerRound = 64, 256
+	const keysPerBatch, keysPerRound = 64, 128
 	turns := (len(keys) + keysPerRound - 1) / keysPerRound
 	for i, batch := range slices.Backward(slices.Collect(slices.Chunk(keys, keysPerBatch))) {
 		if i == 0 || i%turns == n%turns {
