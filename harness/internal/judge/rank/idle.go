@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -56,11 +57,13 @@ func (l KnownList) JudgeIdleWatches(outcome record.Outcome, cause string, verdic
 	}
 	if len(v.IdleWatches) == 0 {
 		v.Outcome = record.Skipped
+		v.Rule = rule.Untested
 		v.Evidence = fmt.Sprintf("its watch of %s, which is known to be idle", delivery.ListNames(all))
 		return record.Passed, ""
 	}
 
 	v.Outcome = record.NotJudged
+	v.Rule = "" // the cause has the same text, so it needs no "not tested" line
 	v.Evidence = DescribeIdle("watch", v.IdleWatches)
 	line := ProposeIdleWatches(verdicts)[0]
 	return record.NotJudged, fmt.Sprintf("%s; if that key must stay absent, add the known line “%s”", v.Evidence, line)
