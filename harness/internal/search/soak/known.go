@@ -131,6 +131,13 @@ func (s *Summary) knownAdvice() (all []advice) {
 		all = append(all, advice{fmt.Sprintf("The known line %q hides %d problems, and would hide a new one. Use these lines instead:",
 			line, len(lines)), lines})
 	}
+	var idle []string
+	for _, line := range s.idle {
+		idle = append(idle, rank.CandidatePrefix(s.Candidate)+line)
+	}
+	if len(idle) > 0 {
+		all = append(all, advice{"If the keys of these watches must stay absent, add these lines to a file for --known:", idle})
+	}
 	var lines []string
 	for _, r := range s.Results() {
 		for _, v := range r.Verdicts {

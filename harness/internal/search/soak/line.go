@@ -50,6 +50,8 @@ type Line struct {
 	// Outlasted has an entry for each kind of fault that affected the view. It is true if some fault of that kind lasted long enough to
 	// show whether the view recovers. It is false if every such fault ended before the failover bound, with the view still stalled.
 	Outlasted map[string]bool `json:"outlasted,omitempty"`
+	// IdleWatches are the known lines that would accept the watches for which the run was not judged.
+	IdleWatches []string `json:"idle_watches,omitempty"`
 	// Margins record how close the run came to each bound. A trial has none.
 	Margins []check.Margin `json:"margins,omitempty"`
 	// Limits says for each limit that applies to the manager whether it held in the run.
@@ -158,6 +160,9 @@ func lineOf(seed uint64, s schedule.Schedule, r *harness.Result) Line {
 	}
 	for _, v := range r.Failed() {
 		l.Failed = append(l.Failed, failureFrom(v))
+	}
+	for _, e := range rank.ProposeIdleWatches(r.Verdicts) {
+		l.IdleWatches = append(l.IdleWatches, e.String())
 	}
 	if r.Record == nil || r.Outcome == record.NotJudged {
 		return l

@@ -53,6 +53,7 @@ type Summary struct {
 
 	results []*harness.Result // sorted by seed; their failed verdicts are in cases
 	cases   []failureCase     // sorted by seed
+	idle    []string          // see [Line.IdleWatches]
 	// isOfProgram means that the manager is a separate program.
 	isOfProgram bool
 }

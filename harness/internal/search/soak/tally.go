@@ -24,6 +24,7 @@ type tally struct {
 	seeds      map[string]map[uint64]bool // the seeds that have a line, by directory
 	situations map[string]bool
 	outlasted  map[string]bool        // Line.Outlasted, merged over all runs
+	idle       []string               // Line.IdleWatches of all runs, sorted and each once
 	recoveries map[string]*recoveries // by FaultRecovery.Fault
 	margins    map[string][]float64   // by bound
 	limits     clause.Summary
@@ -88,6 +89,7 @@ func (t *tally) add(dir string, l Line) error {
 	for kind, outlasted := range l.Outlasted {
 		t.outlasted[kind] = t.outlasted[kind] || outlasted
 	}
+	t.idle = slices.Compact(slices.Sorted(slices.Values(append(t.idle, l.IdleWatches...))))
 	for _, one := range l.Recoveries {
 		t.addRecovery(one)
 	}
@@ -196,6 +198,7 @@ func (t *tally) summary() *Summary {
 	}
 	s.Limits = t.limits.Lines()
 	s.NotTested = describeTooShort(t.outlasted)
+	s.idle = t.idle
 	s.results = slices.SortedFunc(slices.Values(t.results), bySeed)
 	s.cases = t.cases()
 	s.Failures, s.Unexplained = groups(s.cases)
