@@ -18,7 +18,8 @@ type Result struct {
 	Stalled  error
 	Verdicts []record.Verdict
 
-	Unconfirmed []record.Verdict
+	WaitsOutside bool
+	Unconfirmed  []record.Verdict
 
 	Recovery, Bound, Waited     time.Duration
 	MaxStaleness, Wall, Virtual time.Duration

@@ -137,6 +137,7 @@ func (t *tally) judge(r *Result) (worst *Result) {
 		if worst.Schedule == "" {
 			r.Cause = worst.Cause
 			r.Usage = worst.Usage
+			r.WaitsOutside = worst.WaitsOutside
 		} else {
 			r.Cause = fmt.Sprintf("%d of %s got no verdict: %s", len(unjudged), countTrials(len(t.trials)), worst.Cause)
 		}
