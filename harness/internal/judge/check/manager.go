@@ -77,6 +77,8 @@ type tenure struct {
 	limits                 []record.Limit // the staleness limits, in chronological order
 	// viewFailed means that a call of the manager's View method panicked or hung, so the staleness is unknown. [Honesty] reports that.
 	viewFailed bool
+	// watchesByKey returns the manager's watches in the cluster. Without it, checking each of n keys would take n passes over all watches.
+	watchesByKey func() map[string][]record.Watch
 
 	times                disruption.Times
 	faults               spans // a fault was active on this cluster, or on the manager itself
@@ -100,6 +102,7 @@ func (m *manager) newTenure(of record.Tenure) *tenure {
 	t.staleness = sync.OnceValue(func() []record.Point { return m.Staleness(of) })
 	t.stalenessIgnoringDrops = sync.OnceValue(func() []record.Point { return runstate.WithoutDrops(m.Record).Staleness(of) })
 	t.segments = sync.OnceValue(func() []segment { return segments(t.staleness()) })
+	t.watchesByKey = sync.OnceValue(t.groupWatches)
 
 	for _, f := range m.Faults {
 		isElsewhere := f.Scope.Cluster != "" && f.Scope.Cluster != t.cluster

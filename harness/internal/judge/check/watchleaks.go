@@ -71,8 +71,8 @@ type openDelta struct {
 // watches for which counts returns true. A watch is treated as closed while a fault cuts its member off, because the member would not learn
 // that the manager has closed it.
 func (t *tenure) openDeltas(key string, within span, counts func(record.Watch) bool) (changes []openDelta) {
-	for _, w := range t.Watches {
-		if w.Cluster != t.cluster || w.Key != key || !counts(w) {
+	for _, w := range t.watchesByKey()[key] {
+		if !counts(w) {
 			continue
 		}
 		open := span{From: max(w.Opened, within.From), To: min(t.Ended(w.Closed), within.To)}
@@ -114,14 +114,17 @@ func (t *tenure) watchInUse(w record.Watch) bool {
 }
 
 // watchedKeys returns the keys that the manager watched in the cluster, in sorted order.
-func (t *tenure) watchedKeys() []string {
-	keys := map[string]bool{}
+func (t *tenure) watchedKeys() []string { return slices.Sorted(maps.Keys(t.watchesByKey())) }
+
+// groupWatches computes t.watchesByKey.
+func (t *tenure) groupWatches() map[string][]record.Watch {
+	byKey := map[string][]record.Watch{}
 	for _, w := range t.Watches {
 		if w.Cluster == t.cluster {
-			keys[w.Key] = true
+			byKey[w.Key] = append(byKey[w.Key], w)
 		}
 	}
-	return slices.Sorted(maps.Keys(keys))
+	return byKey
 }
 
 // checkExtraWatches returns a violation if the span s, in which a key had more than most watches, lasted longer than [bound.Bounds.Attach]

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -111,4 +112,21 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 				on("m3"))), want: record.Failed, evidence: []string{`2 watches of /k were open at once from 28\.000s to 45\.000s`},
 		},
 	})
+}
+
+// BenchmarkWatchedKeys looks for extra watches in a manager that watches many single keys. Ten times the keys should take about ten times
+// as long.
+func BenchmarkWatchedKeys(b *testing.B) {
+	for _, keys := range []int{1000, 10000} {
+		events := []event{hang("alpha", 20, 45)}
+		for i := range keys {
+			events = append(events, watch("alpha", fmt.Sprint("/k/", i), 1, 45, 50))
+		}
+		r := run(events...)
+		b.Run(fmt.Sprint(keys), func(b *testing.B) {
+			for b.Loop() {
+				newManagers(r)[0].tenures[0].tooManyWatches()
+			}
+		})
+	}
 }
