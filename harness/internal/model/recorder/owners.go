@@ -3,7 +3,6 @@ package recorder
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -122,6 +121,7 @@ func (r *Recorder) Held(h record.Holding) (gone func(member string, revision int
 // Granted records that the manager received a new lease.
 func (r *Recorder) Granted(cluster string, id int64) {
 	r.update(func(at time.Duration, rec *record.Record) {
+		r.grants[leaseID{cluster, id}] = len(rec.Leases)
 		rec.Leases = append(rec.Leases, record.Lease{Cluster: cluster, ID: id, Manager: rec.Manager, At: at, Renewed: at})
 	})
 }
@@ -143,12 +143,8 @@ func (r *Recorder) Returns(cluster string, id int64) {
 
 func (r *Recorder) lease(cluster string, id int64, change func(l *record.Lease, at time.Duration)) {
 	r.update(func(at time.Duration, rec *record.Record) {
-		// Search backwards for the latest grant, because a client that chooses its own lease IDs may use the same ID again.
-		for i, l := range slices.Backward(rec.Leases) {
-			if l.Cluster == cluster && l.ID == id {
-				change(&rec.Leases[i], at)
-				return
-			}
+		if i, ok := r.grants[leaseID{cluster, id}]; ok {
+			change(&rec.Leases[i], at)
 		}
 	})
 }

@@ -19,6 +19,13 @@ type Recorder struct {
 	live       map[string]*record.StalenessTracker // for each cluster, the current staleness of the view
 	traffic    map[[2]string]int                   // for each cluster and method, the index of its latest entry in r.Traffic
 	lastMember map[string]string                   // for each cluster, the member that got the manager's latest request
+	// grants has, for each lease, the index of its latest entry in r.Leases. A client that chooses its own IDs may use an ID again.
+	grants map[leaseID]int
+}
+
+type leaseID struct {
+	cluster string
+	id      int64
 }
 
 // sharedState is the state that the recorders of all managers of a run share.
@@ -44,6 +51,7 @@ func New(t bound.Timing) *Recorder {
 func (s *sharedState) addRecorder() *Recorder {
 	m := &Recorder{
 		sharedState: s, live: map[string]*record.StalenessTracker{}, traffic: map[[2]string]int{}, lastMember: map[string]string{},
+		grants: map[leaseID]int{},
 	}
 	s.recorders = append(s.recorders, m)
 	m.r = *record.Empty()
