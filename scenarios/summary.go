@@ -16,13 +16,18 @@ const maxNames = 6
 
 // summary collects the text with which [Test] ends.
 type summary struct {
-	results                     []*harness.Result
-	skipped, untested, unjudged remarks
+	results                              []*harness.Result
+	skipped, untested, unjudged, omitted remarks
+	// stuckIn is the scenario whose result has WaitsOutside, if there is one. The later scenarios are omitted.
+	stuckIn string
 }
 
 // add adds the result of a scenario, and the lines on what it has not tested.
 func (s *summary) add(r *harness.Result, untested []string) {
 	s.results = append(s.results, r)
+	if r.WaitsOutside {
+		s.stuckIn = r.Scenario
+	}
 	if r.Outcome == record.Skipped {
 		s.skipped.add(r.Scenario, r.Cause, r.Cause)
 	}
@@ -40,7 +45,7 @@ func (s *summary) String() string {
 	for _, line := range report.Limits(s.results) {
 		text += "\n" + line
 	}
-	text += s.skipped.format("skipped") + s.untested.format("not tested") + s.unjudged.format("not judged")
+	text += s.skipped.format("skipped") + s.untested.format("not tested") + s.unjudged.format("not judged") + s.omitted.format("omitted")
 	if problems := report.Problems(s.results); problems != "" {
 		text += "\n\n" + problems
 	}

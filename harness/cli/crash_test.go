@@ -147,3 +147,15 @@ func TestBusyLoopIsRepeatedInReplayBuild(t *testing.T) {
 	r := b.runSpec(t.Context(), runner.Worker{Binary: plain}, spec, func(string) {})
 	require.Contains(t, r.String(), "replayed, inexact: 1")
 }
+
+func TestWaitOutsideTheRunEndsOnlyThatClientsRuns(t *testing.T) {
+	testutil.Long(t)
+	t.Setenv(envCrashMode, "channel")
+	t.Setenv(runner.PlainEnv, "")
+	c := call(t.Context(), "run", "calm", "hung-leader", "--manager", "dying,polling", "--workers", "1")
+	require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
+	require.Contains(t, c.stdout, "create the channel each time that your code starts")
+	require.Contains(t, c.stdout, "not run, since the client has stopped virtual time in calm")
+	require.Contains(t, c.stdout, "2 passed, 0 failed, 0 not judged")
+	require.NotContains(t, c.stderr, "recompiling", "a replay build cannot help")
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
@@ -38,21 +39,33 @@ func (b *bubble) isStalledByMutex() bool {
 	return len(stalling) > 0 && !slices.ContainsFunc(stalling, func(g goroutine.Info) bool { return !g.WaitsForMutex() })
 }
 
-// stallError returns an error that lists the goroutines in the bubble that keep virtual time from passing.
-func (b *bubble) stallError() error {
+// stuckError returns an error that lists the goroutines in the bubble that have kept virtual time from passing, and says what to do.
+func (b *bubble) stuckError(stalled time.Duration) *StuckError {
 	busy := b.goroutines(func(g goroutine.Info) bool { return !g.IsDurable() })
-	err := goroutinesError("goroutines neither end nor wait for anything in virtual time", busy)
-	if slices.ContainsFunc(busy, goroutine.Info.WaitsForMutex) {
-		return fmt.Errorf("%w\n    a lock that is held while its holder waits, for the network say, stops virtual time: "+
-			"unless the holder is outside the run, use stormwatch test in place of go test, or a replay build of this command; "+
-			"or run in real time with the embedded engine (--engine embedded, or embedded.Engine{} in a Go test)", err)
+	e := &StuckError{For: stalled, busy: goroutinesError("goroutines neither end nor wait for anything in virtual time", busy)}
+
+	// A mutex comes last, because a replay build would get past the mutex only to stall on the socket or the channel.
+	var advice string
+	switch {
+	case slices.ContainsFunc(busy, waitsForSocket):
+		e.isOutside = true
+		advice = "a real socket or pipe stops virtual time: start your code without its server, or give the server a dummy listener"
+	case slices.ContainsFunc(busy, waitsForChannel):
+		e.isOutside = true
+		advice = "a channel from outside the run stops virtual time: " +
+			"create the channel each time that your code starts, and not once in a package variable"
+	case slices.ContainsFunc(busy, goroutine.Info.WaitsForMutex):
+		advice = "a lock that is held while its holder waits, for the network say, stops virtual time: " +
+			"unless the holder is outside the run, use stormwatch test in place of go test, or a replay build of this command"
+	default:
+		return e
 	}
-	if slices.ContainsFunc(busy, waitsForChannel) {
-		return fmt.Errorf("%w\n    a channel from outside the run stops virtual time: "+
-			"if it is in a package variable, the candidate's New must make it again", err)
-	}
-	return err
+	e.busy = fmt.Errorf("%w\n    %s; or run in real time with the embedded engine (--engine embedded, or embedded.Engine{} in a Go test)",
+		e.busy, advice)
+	return e
 }
+
+func waitsForSocket(g goroutine.Info) bool { return g.State == "IO wait" }
 
 func waitsForChannel(g goroutine.Info) bool {
 	return strings.HasPrefix(g.State, "chan ") || strings.HasPrefix(g.State, "select")

@@ -3,6 +3,8 @@ package virtual
 import (
 	"fmt"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // StuckError means that virtual time stopped advancing. It names the goroutines responsible, which either never block or wait for something
@@ -10,6 +12,8 @@ import (
 type StuckError struct {
 	For  time.Duration // how long virtual time stood still, in real time
 	busy error
+	// isOutside means that a goroutine waits for something outside the bubble, such as a socket.
+	isOutside bool
 }
 
 func (e *StuckError) Error() string {
@@ -18,3 +22,6 @@ func (e *StuckError) Error() string {
 
 // Stuck returns true, which marks the run as one that cannot be judged; see [engine.Engine].
 func (e *StuckError) Stuck() bool { return true }
+
+// Is matches [runstate.ErrOutsideWait] if a goroutine waits for something outside the run.
+func (e *StuckError) Is(target error) bool { return e.isOutside && target == runstate.ErrOutsideWait }

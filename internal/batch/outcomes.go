@@ -58,3 +58,9 @@ func AllSkipped(results []*harness.Result) error {
 	}
 	return ErrAllSkipped
 }
+
+// NotRunAfter returns the reason for omitting a client's runs in virtual time, after a result with [harness.Result.WaitsOutside] in the
+// named scenario.
+func NotRunAfter(scenario string) error {
+	return fmt.Errorf("not run, since the client has stopped virtual time in %s", scenario)
+}
