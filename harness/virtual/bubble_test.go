@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 func TestVirtualTimeOutrunsWallClock(t *testing.T) {
@@ -188,4 +191,47 @@ func waitForEver() { <-make(chan struct{}) }
 func tickForEver() {
 	for range time.Tick(time.Second) { // loop forever, so that the goroutine leaks
 	}
+}
+
+func TestStuckErrorSaysWhetherTheWaitIsOutside(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	outer := make(chan struct{})
+	var lock sync.Mutex
+	lock.Lock()
+
+	for _, c := range []struct {
+		wait      func()
+		advice    string
+		isOutside bool
+	}{
+		{func() { _, _ = listener.Accept() }, "start your code without its server", true},
+		{func() { <-outer }, "create the channel each time that your code starts", true},
+		{lock.Lock, "use stormwatch test", false},
+	} {
+		b := newBubble(t, c.wait)
+		b.stallTimeout = 100 * time.Millisecond
+		err := b.run()
+		require.ErrorContains(t, err, c.advice)
+		require.Equal(t, c.isOutside, errors.Is(err, runstate.ErrOutsideWait), err)
+	}
+}
+
+// The watchdog looks at a bubble whenever virtual time has not advanced for a while. That is usual in a run with thousands of goroutines,
+// which is just when a dump of their stacks is expensive.
+func TestBusyBubbleIsNotDumped(t *testing.T) {
+	defer useOneProcessor()()
+	var isDone atomic.Bool
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	defer isDone.Store(true)
+	busy.Go(func() {
+		for !isDone.Load() {
+			runtime.Gosched()
+		}
+	})
+
+	b := newBubble(t, nil)
+	require.Less(t, testing.AllocsPerRun(10, func() { b.isStalledByMutex() }), 5.0)
 }

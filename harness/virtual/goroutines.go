@@ -35,6 +35,10 @@ func (b *bubble) describeLeak(err error) runstate.LeakError {
 
 // isStalledByMutex reports whether some goroutines in the bubble wait for a mutex, and all others wait in virtual time.
 func (b *bubble) isStalledByMutex() bool {
+	// A bubble that is merely busy needs no stack dump. With 10,000 goroutines, the dumps would cost more than the run.
+	if goroutine.OthersAreRunnable() {
+		return false
+	}
 	stalling := b.goroutines(func(g goroutine.Info) bool { return !g.IsDurable() })
 	return len(stalling) > 0 && !slices.ContainsFunc(stalling, func(g goroutine.Info) bool { return !g.WaitsForMutex() })
 }

@@ -26,11 +26,9 @@ func (l *Log) SetOwnKeys(keys []string) {
 // release stops tracking the leased keys for which isGivenUp returns true. wasAbsent means that etcd found nothing to delete. If an own key
 // had already vanished, release records a [Cleanup] for it, unless the key is in [Log.Locks].
 func (l *Log) release(isGivenUp func(key string) bool, wasAbsent bool) {
-	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
-		if !isGivenUp(key) {
-			continue
-		}
-
+	givenUp := slices.DeleteFunc(slices.Collect(maps.Keys(l.keys)), func(key string) bool { return !isGivenUp(key) })
+	slices.Sort(givenUp)
+	for _, key := range givenUp {
 		l.replaceCleanup(key) // a short-lived key may come and go between two calls of SetOwnKeys
 		k := l.keys[key]
 		delete(l.keys, key)
