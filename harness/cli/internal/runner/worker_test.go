@@ -94,7 +94,8 @@ func TestChannelOfAnEarlierRunIsNoCrash(t *testing.T) {
 
 	r := scriptedWorker(t, script).Run(t.Context(), Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}})
 	require.Equal(t, record.NotJudged, r.Outcome, r)
-	require.Contains(t, r.Cause, "New must reset such state\nin shop.Open (shop.go:7)")
+	require.Contains(t, r.Cause, "virtual time does not allow\nin shop.Open (shop.go:7)")
+	require.Contains(t, r.Cause, "Create that value each time that your code starts")
 }
 
 func TestKilledChildKeepsFailuresButNoPass(t *testing.T) {
