@@ -130,7 +130,7 @@ func engineError(ran execution, runErr error) error {
 	if leaked {
 		return nil
 	}
-	if isLeak {
+	if len(leak.Functions) > 0 {
 		return fmt.Errorf("these functions were still running at the end of the run: %s; "+
 			"make them return when the client is closed, and stop any timer that starts them; "+
 			"if your code is meant to run until its process exits, set StartsOnce in its Candidate", strings.Join(leak.Functions, ", "))

@@ -25,8 +25,10 @@ func (b *bubble) describeLeak(err error) runstate.LeakError {
 	leak := runstate.LeakError{Err: err, OnlyTimers: true}
 	for _, g := range b.goroutines(func(g goroutine.Info) bool { return len(g.Frames) > 0 }) {
 		leak.OnlyTimers = leak.OnlyTimers && g.Creator.Function == "time.goFunc"
-		outermost := g.Frames[len(g.Frames)-1]
-		leak.Functions = append(leak.Functions, outermost.Function+" at "+outermost.Position)
+		if frames := goroutine.WithoutHarness(g.Frames); len(frames) > 0 {
+			outermost := frames[len(frames)-1]
+			leak.Functions = append(leak.Functions, outermost.Function+" at "+outermost.Position)
+		}
 	}
 	slices.Sort(leak.Functions)
 	leak.Functions = slices.Compact(leak.Functions)

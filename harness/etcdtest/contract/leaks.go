@@ -71,7 +71,7 @@ func countGoroutines() map[string]int {
 				site += ", in " + path.Base(g.Frames[i].Function)
 			}
 			counts["at "+site]++
-		} else if !strings.Contains(strings.ToLower(g.Creator.Function), "server") {
+		} else if !g.Creator.IsHarness() && !strings.Contains(strings.ToLower(g.Creator.Function), "server") {
 			counts["of an open client or stream, started by "+g.Creator.Function]++
 		}
 	}
