@@ -1,0 +1,82 @@
+package contract_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/harness/internal/report/explain/snippets"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+type registrationAdapter = func(contract.Process) (stop func() error, err error)
+
+// registersWith returns a correct registration, except that value chooses the value for each round. It counts the rounds from zero.
+func registersWith(value func(addr string, round int) string) registrationAdapter {
+	return func(p contract.Process) (func() error, error) {
+		round := -1
+		go snippets.Retry(p.Context, func(ctx context.Context) error {
+			round++
+			return snippets.Register(ctx, p.Client, "/own/"+p.Addr, value(p.Addr, round), p.TTL)
+		})
+		return nil, nil
+	}
+}
+
+func alwaysAddr(addr string, _ int) string { return addr }
+
+// warmsUp returns an adapter that returns at once, and calls start 8 s later.
+func warmsUp(start registrationAdapter) registrationAdapter {
+	return func(p contract.Process) (func() error, error) {
+		go func() {
+			if !snippets.Pause(p.Context, 8*time.Second) {
+				return
+			}
+			stop, err := start(p)
+			p.Fail(err)
+			<-p.Context.Done()
+			if stop != nil {
+				_ = stop()
+			}
+		}()
+		return nil, nil
+	}
+}
+
+func TestFaultWaitsForASlowRegistration(t *testing.T) {
+	// alsoCaches returns a candidate whose cache is ready long before its registration.
+	alsoCaches := func(register registrationAdapter) harness.Candidate {
+		c := contract.NewCache("mine", nameInKey, func(p contract.Process) (func() []string, func() error, error) {
+			_, _ = register(p)
+			return crashOnly(0)(p)
+		})
+		c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{LeaseTTL: 10 * time.Second} }
+		return c
+	}
+	correct, neverRewrites := warmsUp(registersWith(alwaysAddr)), warmsUp(leaseKeeper)
+
+	for name, c := range map[string]struct {
+		scenario  string
+		candidate harness.Candidate
+		want      string
+	}{
+		"its key is deleted":      {"registration-deleted", contract.NewRegistration("mine", neverRewrites), "key-not-rewritten"},
+		"the same beside a cache": {"registration-deleted", alsoCaches(neverRewrites), "key-not-rewritten"},
+		"it puts its key back":    {"registration-deleted", contract.NewRegistration("mine", correct), ""},
+		"it cannot revoke":        {"close-while-everything-hangs", contract.NewRegistration("mine", correct), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := runScenario(t, c.scenario, c.candidate, 1)
+			if c.want == "" {
+				require.Equal(t, record.Passed, r.Outcome, r)
+			} else {
+				require.Contains(t, problemsOf(r), c.want, r)
+			}
+		})
+	}
+}
