@@ -11,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/direct"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -20,16 +21,18 @@ type registration struct {
 	own *instance
 
 	// run.model guards the following fields.
-	keys     []*mvccpb.KeyValue // all keys in etcd, sorted
-	byLease  bool               // a key belongs to the instance that uses its lease, whatever address it contains
-	lastSeen map[*instance]time.Time
-	times    map[int64]time.Time // when the test first saw each revision that wrote a key
+	keys      []*mvccpb.KeyValue // all keys in etcd, sorted
+	byLease   bool               // a key belongs to the instance that uses its lease, whatever address it contains
+	lastSeen  map[*instance]time.Time
+	addresses map[*instance]*observe.Addresses
+	times     map[int64]time.Time // when the test first saw each revision that wrote a key
 }
 
 var addrRE = regexp.MustCompile(`10\.0\.\d+\.\d+:\d+`)
 
 func newRegistration(run *run) *registration {
 	r := &registration{run: run, byLease: run.profile.HidesAddress, lastSeen: map[*instance]time.Time{}, times: map[int64]time.Time{}}
+	r.addresses = map[*instance]*observe.Addresses{}
 	go direct.Mirror(r.t.Context(), r.direct, func(keys map[string]*mvccpb.KeyValue) {
 		r.setKeys(keys)
 		r.look()
@@ -77,6 +80,14 @@ func (r *registration) keyOf(i *instance) string {
 	return ""
 }
 
+// keysLackingAddr returns the keys of an instance that have returned without its address in their value. The caller holds r.model.
+func (r *registration) keysLackingAddr(i *instance) []string {
+	if r.addresses[i] == nil {
+		r.addresses[i] = new(observe.Addresses)
+	}
+	return r.addresses[i].Lacking(i.addr, r.keysOf(i))
+}
+
 // look checks the invariants for the newest instance with each address.
 func (r *registration) look() {
 	r.model.Lock()
@@ -87,6 +98,7 @@ func (r *registration) look() {
 			continue
 		}
 
+		r.keysLackingAddr(i) // it has to see every value, and listed reports the result
 		keys := r.keysOf(i)
 		for _, key := range keys {
 			r.lastSeen[i] = time.Now()

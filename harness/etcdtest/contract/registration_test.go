@@ -29,6 +29,14 @@ func registersWith(value func(addr string, round int) string) registrationAdapte
 }
 
 func alwaysAddr(addr string, _ int) string { return addr }
+func neverAddr(string, int) string         { return "" }
+
+func addrOnlyAtFirst(addr string, round int) string {
+	if round > 0 {
+		return ""
+	}
+	return addr
+}
 
 // warmsUp returns an adapter that returns at once, and calls start 8 s later.
 func warmsUp(start registrationAdapter) registrationAdapter {
@@ -79,4 +87,27 @@ func TestFaultWaitsForASlowRegistration(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestKeyMustReturnWithItsAddress(t *testing.T) {
+	run := func(value func(string, int) string) *harness.Result {
+		return runScenario(t, "registration-deleted", contract.NewRegistration("mine", registersWith(value)), 1)
+	}
+	requireFailure(t, run(addrOnlyAtFirst), "own keys", "back without the address in its value")
+
+	for _, value := range []func(string, int) string{alwaysAddr, neverAddr} {
+		r := run(value)
+		require.Equal(t, record.Passed, r.Outcome, r)
+	}
+}
+
+func TestReadyMadeTestRequiresTheAddress(t *testing.T) {
+	test := func(value func(string, int) string) func(*testing.T) {
+		return func(t *testing.T) { contract.TestRegistration(t, registersWith(value)) }
+	}
+	testCases(t, map[string]modelCase{
+		"it returns with an empty value": {test(addrOnlyAtFirst), "lost-lease", "lost-lease", "the address that its first value had"},
+		"it returns with its address":    {test(alwaysAddr), "lost-lease", "", "kept +lost-lease"},
+		"its value is always empty":      {test(neverAddr), "lost-lease", "", "kept +lost-lease"},
+	})
 }

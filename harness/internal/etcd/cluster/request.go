@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -154,26 +156,44 @@ func IsEmpty(ctx context.Context, c *Cluster, r delivery.Range) bool {
 
 // Missing returns the keys that do not exist in the cluster.
 func Missing(ctx context.Context, c *Cluster, keys []string) (missing []string, err error) {
+	responses, err := getEach(ctx, c, keys, clientv3.WithCountOnly())
+	for i, r := range responses {
+		if r.GetResponseRange().GetCount() == 0 {
+			missing = append(missing, keys[i])
+		}
+	}
+	return missing, err
+}
+
+// Existing returns those of the keys that exist in the cluster, with their values.
+func Existing(ctx context.Context, c *Cluster, keys []string) (existing []*mvccpb.KeyValue, err error) {
+	responses, err := getEach(ctx, c, keys)
+	for _, r := range responses {
+		existing = append(existing, r.GetResponseRange().GetKvs()...)
+	}
+	return existing, err
+}
+
+// getEach reads the keys from one member, and returns the responses in the same order.
+func getEach(ctx context.Context, c *Cluster, keys []string, options ...clientv3.OpOption) (responses []*pb.ResponseOp, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
+	options = append(options, clientv3.WithSerializable())
 	_, err = Read(ctx, c, func(ctx context.Context, d engine.Direct) error {
+		responses = nil
 		for some := range slices.Chunk(keys, maxOps) {
 			var gets []clientv3.Op
 			for _, key := range some {
-				gets = append(gets, clientv3.OpGet(key, clientv3.WithCountOnly(), clientv3.WithSerializable()))
+				gets = append(gets, clientv3.OpGet(key, options...))
 			}
 			resp, err := d.Txn(ctx).Then(gets...).Commit()
 			if err != nil {
 				return err
 			}
-			for i, key := range some {
-				if resp.Responses[i].GetResponseRange().GetCount() == 0 {
-					missing = append(missing, key)
-				}
-			}
+			responses = append(responses, resp.Responses...)
 		}
 		return nil
 	})
-	return missing, err
+	return responses, err
 }

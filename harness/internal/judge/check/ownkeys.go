@@ -20,6 +20,7 @@ import (
 //     key. If a fault deleted the key or prevented the renewal of its lease, the manager is not notified, so it also gets the time until
 //     its next refresh. The clock restarts after the manager's startup, after an outage, and after each period in which it may be
 //     recovering.
+//   - A key whose first value had the manager's address counts as missing while it is back without that address.
 //   - If the user has set a limit, a missing key must also return within that limit; see userlimit.go.
 //   - A key of another client must never be missing.
 //
@@ -256,6 +257,9 @@ func (t *tenure) missingKeys() (absences []absence) {
 				i = len(absences)
 				absences = append(absences, absence{key: key, from: k.At, to: t.To, initial: first, what: missingKey(key)})
 			}
+			if slices.Contains(k.LackingAddr, key) {
+				absences[i].what = keyLackingAddr(key)
+			}
 			still[key] = i
 			delete(open, key)
 		}
@@ -301,4 +305,10 @@ type missingKey string
 
 func (k missingKey) String() string {
 	return fmt.Sprintf("own key %s was missing", format.Value(string(k)))
+}
+
+type keyLackingAddr string
+
+func (k keyLackingAddr) String() string {
+	return fmt.Sprintf("own key %s was missing, and then back without the address in its value,", format.Value(string(k)))
 }
