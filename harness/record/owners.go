@@ -16,6 +16,9 @@ type Ownership struct {
 	To    time.Duration
 	// Until is when the claim expires unless the manager gets another response from the cluster. It is negative if the claim has no expiry.
 	Until time.Duration
+	// LaterKeys are the keys under other leases that took the place of Key, one after another, while the claim lasted. The From of each is
+	// when it took that place. For example, a leader may lose its key, and win again before the harness has seen it step down.
+	LaterKeys []Holding `json:",omitempty"`
 	// Granted means that the manager did not report this claim itself. The manager is a replica of a Kubernetes controller, and the API
 	// server's log shows that it holds a Lease object.
 	Granted bool

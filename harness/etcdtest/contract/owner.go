@@ -52,17 +52,14 @@ func newOwner(name string, lacksStart bool, withClaims func(*supervisor, harness
 // the last, so a clean handover never looks like an overlap.
 type elector struct {
 	*supervisor
-	lock   harness.Lock
-	leases sync.Map // by cluster, the lease of the lock's key at the last call of Claims
+	lock harness.Lock
 }
 
-// Claims returns a claim if the cluster's running component leads. A component can step down and win again between two calls, and a claim
-// is tied to the key with which it began. So a new lease interrupts the claim for one call.
+// Claims returns a claim if the cluster's running component leads. The claim names only the lock's prefix, so the harness finds its keys
+// and leases itself.
 func (e *elector) Claims(cluster string) []harness.Claim {
-	lease := e.host.LockLease(cluster)
-	before, _ := e.leases.Swap(cluster, lease)
 	running, isRunning := e.running.Load(cluster)
-	if !isRunning || before != lease || !running.(*life).leads() {
+	if !isRunning || !running.(*life).leads() {
 		return nil
 	}
 	return []harness.Claim{harness.NewClaim(e.lock, e.lock.Prefix, 0)}

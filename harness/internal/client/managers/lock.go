@@ -195,20 +195,6 @@ func (m *Manager) lockTTL(c *cluster.Cluster) (longest time.Duration) {
 	return longest
 }
 
-// LockLease returns the lease under which the manager has last put a key of the cluster's lock; zero if it never has.
-func (m *Manager) LockLease(name string) int64 {
-	c, _ := cluster.Find(m.group.Clusters, name) // the name comes from one of the manager's targets
-	locks := cluster.LockRanges(c)
-	return QueryLog(m, c, func(l *delivery.Log) int64 {
-		for _, event := range slices.Backward(l.LeaseEvents) {
-			if event.Action == delivery.PutKey && delivery.Contains(locks, event.Keys.Key) {
-				return event.Lease
-			}
-		}
-		return 0
-	})
-}
-
 // HasSafeLockKey reports whether a lock in the cluster has a key under no lease, or under a lease of the manager that is not about to
 // expire.
 func (m *Manager) HasSafeLockKey(cluster string) bool {

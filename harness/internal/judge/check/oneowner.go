@@ -103,10 +103,13 @@ const (
 	findingNoOwner    = rule.Ownerless
 )
 
-// An ownership is a claim to a lock, together with the manager that made it and the etcd key that backs it.
+// An ownership is a claim to a lock, together with the manager that made it and the etcd key that backs it. A claim with
+// [record.Ownership.LaterKeys] has one ownership for each key, so that a fault which took one key excuses nothing under the next.
 type ownership struct {
 	record.Ownership
 	owner *manager
+	// whole is the period of the claim with all of its keys.
+	whole span
 	// to is the end of the claim. key is the last period in which the claim's key existed, or nil if there is none. keySpans has all
 	// periods in which a key or a Lease object backed the claim.
 	to       time.Duration
@@ -120,6 +123,8 @@ type ownership struct {
 	deletedAt time.Duration
 	// isLeader means that the manager tries to keep its locks: it never releases one while the cluster is healthy.
 	isLeader bool
+	// continuesBesideRival means that the claim goes on with another key, although another manager claims the lock by then.
+	continuesBesideRival bool
 }
 
 // ownerships returns the claims of all managers, in the order in which they began.
@@ -136,7 +141,7 @@ func ownerships(managers []*manager) (all []*ownership) {
 				}
 			}
 			if to >= o.From {
-				all = append(all, &ownership{Ownership: o, owner: m, to: to})
+				all = append(all, m.splitByKey(o, to)...)
 			}
 		}
 	}
@@ -148,6 +153,12 @@ func ownerships(managers []*manager) (all []*ownership) {
 	for i, o := range all {
 		o.resolveKey()
 		o.resolveLastKey(all[:i])
+	}
+	for _, o := range all {
+		if o.deletedAt < 0 && o.lostKeyAsItWon(all) {
+			o.deletedAt = o.From
+		}
+		o.continuesBesideRival = o.continues() && o.hasRivalAt(all, o.to)
 		jobs[o.owner] = jobs[o.owner] || o.releasedCleanly()
 	}
 	for _, o := range all {
@@ -161,6 +172,42 @@ func ownerships(managers []*manager) (all []*ownership) {
 		}
 	}
 	return all
+}
+
+// splitByKey returns an ownership for each key of a claim that ends at the time to.
+func (m *manager) splitByKey(o record.Ownership, to time.Duration) (parts []*ownership) {
+	whole := span{From: o.From, To: to}
+	for _, key := range o.LaterKeys {
+		if key.From < to {
+			parts = append(parts, &ownership{Ownership: o, owner: m, whole: whole, to: key.From})
+			o.Key, o.Lease, o.From = key.Key, key.Lease, key.From
+		}
+	}
+	return append(parts, &ownership{Ownership: o, owner: m, whole: whole, to: to})
+}
+
+// continues reports whether the manager did not step down at o.to, but kept its claim with another key.
+func (o *ownership) continues() bool { return o.to < o.whole.To }
+
+// hasRivalAt reports whether another manager claimed the lock at the given time, and had its key.
+func (o *ownership) hasRivalAt(all []*ownership, at time.Duration) bool {
+	return slices.ContainsFunc(all, func(other *ownership) bool {
+		return o.competesWith(other) && between(at, other.From, other.to) && other.keySpans.Contains(at)
+	})
+}
+
+// lostKeyAsItWon reports whether a fault took the claim's key after the manager had won the lock, but before the harness had seen both
+// the claim and the key. For example, a manager wins at 1.00 s, its lease is revoked at 1.02 s, and the next poll finds its claim at
+// 1.05 s. A manager that was still waiting behind another owner at the time of the fault has not won.
+func (o *ownership) lostKeyAsItWon(all []*ownership) bool {
+	delay := o.owner.Bounds().DeliveryTime()
+	if o.Granted || o.keySpans.Contains(o.From+delay) {
+		return false
+	}
+	return slices.ContainsFunc(o.owner.Taken, func(t record.Taken) bool {
+		isOfLock := t.Cluster == o.Cluster && hasAnyPrefix(t.Key, o.searchPrefixes())
+		return isOfLock && between(t.At, o.From-delay, o.From+delay) && !o.hasRivalAt(all, t.At)
+	})
 }
 
 // resolveKey sets o.key, o.keySpans and o.deletedAt: when the claim's key existed, and when a fault deleted it.
@@ -199,8 +246,8 @@ func (o *ownership) resolveLastKey(earlier []*ownership) {
 
 // String describes the claim: the manager, the lock, the period, and the key and lease.
 func (o *ownership) String() string {
-	return fmt.Sprintf("%s claimed %s from %s to %s (%s)", o.owner.Who(), o.Lock, record.Stamp(o.From), o.owner.formatTime(o.to),
-		o.describeKey())
+	return fmt.Sprintf("%s claimed %s from %s to %s (%s)", o.owner.Who(), o.Lock, record.Stamp(o.whole.From),
+		o.owner.formatTime(o.whole.To), o.describeKey())
 }
 
 func (o *ownership) describeKey() string {
@@ -263,7 +310,8 @@ func (o *ownership) checkKey() (wrong []violation) {
 // stepsDownLate reports whether the claim outlasted its key only because the owner noticed the expiry of its lease a little late.
 func (o *ownership) stepsDownLate() bool {
 	beganWithKey := o.key != nil && o.From < o.key.To
-	return beganWithKey && !o.owner.isEnd(o.to) && o.owner.stoppedSoonAfterExpiry(*o.key, o.to)
+	stepsDown := !o.owner.isEnd(o.to) && !o.continuesBesideRival
+	return beganWithKey && stepsDown && o.owner.stoppedSoonAfterExpiry(*o.key, o.to)
 }
 
 // stoppedSoonAfterExpiry reports whether a key of the manager vanished because its lease expired, and the manager stopped acting as the

@@ -520,3 +520,52 @@ func TestClaimLongAfterTheLossIsAProblemOfItsOwn(t *testing.T) {
 		require.Equal(t, c.late > 0, slices.Contains(broken, rule.ClaimAfterLoss), name)
 	}
 }
+
+// laterKey makes the most recently added claim go on with the key of another lease.
+func laterKey(lease int64, from float64) event {
+	return func(r *record.Record) {
+		o := &r.Owned[len(r.Owned)-1]
+		o.LaterKeys = append(o.LaterKeys, record.Holding{Key: key(lease), Lease: lease, From: at(from)})
+	}
+}
+
+func TestClaimIsJudgedByEachOfItsKeys(t *testing.T) {
+	firstKey := all(held("alpha", 1, 10, 20), revoked("alpha", 20, key(1)))
+	checkHistories(t, OneOwner{}, []verdictCase{
+		{
+			name:    "passes if the owner wins again without being seen to step down",
+			history: run(firstKey, held("alpha", 2, 21, never), owns("alpha", 1, 10, never), laterKey(2, 21)), want: record.Passed,
+		},
+		{
+			name: "fails if the owner keeps its claim while its new key waits behind another owner",
+			history: run(firstKey, held("alpha", 3, 20.5, never), held("alpha", 2, 21, never), owns("alpha", 1, 10, 22), laterKey(2, 21),
+				manager2(owns("alpha", 3, 20.5, never))),
+			want: record.Failed, evidence: []string{`two managers owned lock l for 1s, from 21\.000s`, `manager 1 claimed lock l from 10\.000s`},
+		},
+		{
+			name:    "fails if the claim outlasts its second key, which no fault has taken",
+			history: run(firstKey, held("alpha", 2, 21, 47), owns("alpha", 1, 10, never), laterKey(2, 21)),
+			want:    record.Failed, evidence: []string{`without its key, from 47\.000s`},
+		},
+	})
+}
+
+func TestFaultMayPrecedeTheFirstSightOfAClaim(t *testing.T) {
+	next := all(held("alpha", 2, 12, never), owns("alpha", 2, 12, never))
+	checkHistories(t, OneOwner{}, []verdictCase{
+		{
+			name:    "passes if the key was revoked just before the claim was seen",
+			history: run(revoked("alpha", 9.99, key(1)), ownsPrefix(10, 11), next), want: record.Passed,
+		},
+		{
+			name:    "fails if the key was revoked long before",
+			history: run(revoked("alpha", 8, key(1)), ownsPrefix(10, 11), next), want: record.Failed, evidence: []string{`without its key`},
+		},
+		{
+			name: "fails if the manager was waiting behind another owner",
+			history: run(held("alpha", 3, 5, 10), revoked("alpha", 9.99, key(1), key(3)), ownsPrefix(10, 11), next,
+				manager2(owns("alpha", 3, 5, 10))),
+			want: record.Failed, evidence: []string{`without its key`},
+		},
+	})
+}

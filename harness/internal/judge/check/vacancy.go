@@ -55,7 +55,7 @@ func (o *ownership) releasedCleanly() bool {
 // clientv3 ends a session early.
 func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	t := o.releaseTenure()
-	if t == nil || o.deletedAt >= 0 || !o.isLeader {
+	if t == nil || o.deletedAt >= 0 || !o.isLeader || o.continues() {
 		return nil
 	}
 	lease := record.Lease{Renewed: -1}

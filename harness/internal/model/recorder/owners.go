@@ -29,14 +29,17 @@ func resolveClaimKeys(managers ...*record.Record) {
 	for _, m := range managers {
 		for i := range m.Owned {
 			if o := &m.Owned[i]; o.Lease == 0 {
-				resolveClaimKey(m, o, grantee)
+				prefix := o.Key
+				first := resolveClaimKey(m, o, grantee)
+				o.LaterKeys = laterKeys(m, *o, prefix, first, grantee)
 			}
 		}
 	}
 }
 
-// resolveClaimKey fills in the Key and Lease of one claim. grantee maps each lease to the number of the manager that was granted it.
-func resolveClaimKey(r *record.Record, o *record.Ownership, grantee map[record.Lease]int) {
+// resolveClaimKey fills in the Key and Lease of one claim, and returns that key, which is zero if there is none. grantee maps each lease to
+// the number of the manager that was granted it.
+func resolveClaimKey(r *record.Record, o *record.Ownership, grantee map[record.Lease]int) (key record.Holding) {
 	prefix := o.Key
 	settled := o.From + r.Bounds().DeliveryTime() // the harness has seen the claim's key by then
 	longest := time.Duration(-1)
@@ -55,9 +58,35 @@ func resolveClaimKey(r *record.Record, o *record.Ownership, grantee map[record.L
 		isLastResort := longest < 0 && h.From <= r.OwnedUntil(*o)
 		if lasts > max(o.From, longest) && (seenInTime || isLastResort) {
 			longest = lasts
-			o.Key, o.Lease = h.Key, h.Lease
+			key, o.Key, o.Lease = h, h.Key, h.Lease
 		}
 	}
+	return key
+}
+
+// laterKeys returns the [record.Ownership.LaterKeys] of a claim to the lock under prefix. key is the claim's first key.
+func laterKeys(r *record.Record, o record.Ownership, prefix string, key record.Holding, grantee map[record.Lease]int) []record.Holding {
+	if key.Key == "" {
+		return nil
+	}
+
+	var later []record.Holding
+	end := r.OwnedUntil(o) - r.Timing.Slack // in real time, the harness may see the end of a claim late
+	for _, h := range r.Holdings {
+		isOfLock := h.Cluster == o.Cluster && strings.HasPrefix(h.Key, prefix)
+		isOwn := grantee[record.Lease{Cluster: h.Cluster, ID: h.Lease}] == r.Manager
+		outlastsKey := key.To >= 0 && (h.To < 0 || h.To > key.To)
+		h.From = max(h.From, key.To)
+		if !isOfLock || !isOwn || !outlastsKey || h.From >= end {
+			continue
+		}
+
+		if h.Lease != key.Lease {
+			later = append(later, h)
+		}
+		key = h
+	}
+	return later
 }
 
 // Owns records that the manager claims a lock from now on. It sets o.To, and also o.From unless o.Granted is set. The caller sets the other
