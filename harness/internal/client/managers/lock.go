@@ -30,6 +30,7 @@ var ErrNoLock = errors.New("it took no lock on a healthy cluster")
 // FindLock starts an owner and a standby, and returns the keys of the lock that they compete for in the first cluster.
 func (g *Group) FindLock() (keys delivery.Range, err error) {
 	c := g.Clusters[0]
+	began := g.Run.Elapsed()
 	owner, _, err := g.Start()
 	if err != nil {
 		return keys, err
@@ -42,17 +43,22 @@ func (g *Group) FindLock() (keys delivery.Range, err error) {
 		return keys, owner.withLastError(c, ErrNoLock)
 	}
 
+	startTime := g.Run.Elapsed() - began
 	standby := owner
 	if !g.Kind.StartsOnce {
 		if standby, _, err = g.Start(); err != nil {
 			return keys, err
 		}
 	}
-	if err := g.Run.Sleep(g.Run.Timing().Election); err != nil {
+	// A standby that starts slowly gets as long as the owner has needed, so that its requests are known.
+	if err := g.Run.Sleep(startTime + g.Run.Timing().Election); err != nil {
 		return keys, err
 	}
 
-	locks := contendedLocks(c, owner, standby)
+	locks, err := contendedLocks(c, owner, standby)
+	if err != nil {
+		return keys, err
+	}
 	// If the code takes several locks but claims only one, that is the one which makes the standby claim when it gets it.
 	if len(locks) > 1 && len(g.Workload.Locks) == 1 && !standby.hasClaimed(c) {
 		if i := slices.IndexFunc(locks, func(lock delivery.Range) bool { return g.handOver(c, lock, standby) }); i >= 0 {
@@ -60,10 +66,11 @@ func (g *Group) FindLock() (keys delivery.Range, err error) {
 		}
 	}
 
-	const declare = "pass NewOwner a workload that declares the lock with SetLocks"
+	const declare = "declare the lock by calling SetLocks on the candidate's workload"
 	switch len(locks) {
 	case 0:
-		return keys, errors.New("it acts as the owner, but has taken no lock under a lease; if it has a lock, " + declare)
+		return keys, errors.New("it acts as the owner, but has taken no lock under a lease, and has written no key that a standby reads; " +
+			"if it has a lock, " + declare)
 	case 1:
 		return locks[0], nil
 	}
@@ -88,15 +95,11 @@ func (m *Manager) TriedLocks(c *cluster.Cluster) []delivery.Range {
 	return QueryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
 }
 
-// contendedLocks returns the locks that the claims of two instances may be about.
-func contendedLocks(c *cluster.Cluster, owner, standby *Manager) []delivery.Range {
-	locks := delivery.CommonLocks(owner.TriedLocks(c), standby.TriedLocks(c))
-	if len(locks) == 0 { // the requests of a home-made queue are not recognized
-		others := standby.leasedFolders(c)
-		locks = slices.DeleteFunc(owner.leasedFolders(c), func(folder delivery.Range) bool { return !slices.Contains(others, folder) })
-	}
-	if len(locks) == 0 { // some standbys only read a lock while it is held
-		locks = owner.TriedLocks(c)
+// contendedLocks returns the locks that the claims of two instances may be about, the likeliest first.
+func contendedLocks(c *cluster.Cluster, owner, standby *Manager) (locks []delivery.Range, err error) {
+	locks = delivery.CommonLocks(owner.TriedLocks(c), standby.TriedLocks(c))
+	if len(locks) == 0 {
+		locks, err = possibleLocks(c, owner, standby)
 	}
 
 	for i, lock := range locks {
@@ -105,23 +108,68 @@ func contendedLocks(c *cluster.Cluster, owner, standby *Manager) []delivery.Rang
 			locks[i] = folderOf(lock.Key)
 		}
 	}
-	return locks
+	return locks, err
 }
 
-// leasedFolders returns the folders in which the manager has put a key under a lease. A key that is in no folder stands for itself.
-func (m *Manager) leasedFolders(c *cluster.Cluster) []delivery.Range {
-	return QueryLog(m, c, func(l *delivery.Log) (folders []delivery.Range) {
-		for _, event := range l.LeaseEvents {
-			folder := folderOf(event.Keys.Key)
-			if len(folder.Key) <= 1 {
-				folder = event.Keys
-			}
-			if event.Action == delivery.PutKey && !slices.Contains(folders, folder) {
-				folders = append(folders, folder)
-			}
+// possibleLocks returns what may be the lock if the standby has not tried to take any lock of the owner:
+//
+//   - A lock that the owner has taken, since some standbys only read a lock while it is held.
+//   - If there is none, a key without a lease that the standby reads. The owner may keep that key by rewriting it.
+//   - A folder in which both have a key under a lease. That is either a home-made queue, or the place where the instances register.
+func possibleLocks(c *cluster.Cluster, owner, standby *Manager) (locks []delivery.Range, err error) {
+	var folders []delivery.Range
+	standbyFolders := standby.leasedFolders(c)
+	locks = owner.TriedLocks(c)
+	for folder, keys := range owner.leasedFolders(c) {
+		if standbyFolders[folder] == nil {
+			continue
 		}
-		return folders
-	})
+		folders = append(folders, folder)
+		if len(keys) == 1 { // the owner's only key there is its place in the queue or its registration, and no lock of its own
+			locks = slices.DeleteFunc(locks, func(lock delivery.Range) bool { return folder.Has(lock.Key) })
+		}
+	}
+	slices.SortFunc(folders, func(a, b delivery.Range) int { return strings.Compare(a.Key, b.Key) })
+
+	if len(locks) == 0 {
+		locks, err = standby.unleasedKeysRead(c)
+	}
+	return append(locks, folders...), err
+}
+
+// leasedFolders returns the keys that the manager has put under a lease, by their folder. A key that is in no folder stands for itself.
+func (m *Manager) leasedFolders(c *cluster.Cluster) map[delivery.Range][]string {
+	folders := map[delivery.Range][]string{}
+	for _, event := range QueryLog(m, c, func(l *delivery.Log) []delivery.LeaseEvent { return l.LeaseEvents }) {
+		folder := folderOf(event.Keys.Key)
+		if len(folder.Key) <= 1 {
+			folder = event.Keys
+		}
+		if event.Action == delivery.PutKey && !slices.Contains(folders[folder], event.Keys.Key) {
+			folders[folder] = append(folders[folder], event.Keys.Key)
+		}
+	}
+	return folders
+}
+
+// unleasedKeysRead returns the keys that the manager has read or watched by their exact name, and that exist without a lease. It leaves
+// out the workload's keys.
+func (m *Manager) unleasedKeysRead(c *cluster.Cluster) (unleased []delivery.Range, err error) {
+	var keys []string
+	for _, r := range QueryLog(m, c, (*delivery.Log).Requested) {
+		if _, isOfWorkload := m.group.Workload.Keys[r.Key]; r.End == "" && !isOfWorkload {
+			keys = append(keys, r.Key)
+		}
+	}
+	slices.Sort(keys)
+
+	existing, err := cluster.Existing(m.run.Context, c, slices.Compact(keys))
+	for _, kv := range existing {
+		if kv.Lease == 0 {
+			unleased = append(unleased, delivery.Range{Key: string(kv.Key)})
+		}
+	}
+	return unleased, err
 }
 
 func folderOf(key string) delivery.Range {
@@ -129,18 +177,30 @@ func folderOf(key string) delivery.Range {
 	return delivery.Range{Key: folder, End: clientv3.GetPrefixRangeEnd(folder)}
 }
 
-// handOver deletes a lock's oldest key, and reports whether the standby then claims a lock.
+// handOver deletes a lock's oldest key, and reports whether the standby then claims a lock. It keeps deleting that key, because the owner
+// may put it back before a standby that polls has found it missing.
 func (g *Group) handOver(c *cluster.Cluster, lock delivery.Range, standby *Manager) bool {
-	// If this fails, the standby does not claim, and the user is asked to declare the lock.
-	_ = c.Do(g.Run.Context, func(ctx context.Context, d engine.Direct) error {
-		end := clientv3.WithRange(max(lock.End, lock.Key+"\x00"))
-		oldest, err := d.Get(ctx, lock.Key, end, clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
-		if err == nil && len(oldest.Kvs) > 0 {
-			_, err = d.Delete(ctx, string(oldest.Kvs[0].Key))
+	var oldest string
+	deleteOldest := func(ctx context.Context, d engine.Direct) error {
+		if oldest == "" {
+			end := clientv3.WithRange(max(lock.End, lock.Key+"\x00"))
+			queue, err := d.Get(ctx, lock.Key, end, clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+			if err != nil || len(queue.Kvs) == 0 {
+				return err
+			}
+			oldest = string(queue.Kvs[0].Key)
 		}
+		_, err := d.Delete(ctx, oldest)
 		return err
+	}
+
+	hasClaimed, _ := g.Run.Await(firstClaimTimeout, func() bool {
+		if standby.hasClaimed(c) {
+			return true
+		}
+		_ = c.Do(g.Run.Context, deleteOldest) // if this fails, the standby does not claim, and the user is asked to declare the lock
+		return false
 	})
-	hasClaimed, _ := g.Run.Await(g.Run.Bounds().Election(), func() bool { return standby.hasClaimed(c) })
 	return hasClaimed
 }
 
