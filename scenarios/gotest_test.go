@@ -104,7 +104,7 @@ func TestGoTestOutput(t *testing.T) {
 				`: hung-follower-disk FAILED: stale-watch \(see hung-leader-disk\)\n`, `\n +known: false-health\n`,
 				`gotest_test.go:\d+: hung-leader-disk on virtual with the manager naive: FAILED\n +stale-watch: `,
 				`the failover bound is 11.95 s.\n +Fix: .*\n +freshness: `,
-				`the scenario out.\n.*Options.Known:\n +hung-leader-disk: stale-watch\n +hung-follower-disk: stale-watch\n--- FAIL`,
+				`the scenario out.\n.*any-outage stands for .*\n.*Options.Known:\n +any-outage: stale-watch\n--- FAIL`,
 			},
 			absent: `hung-follower-disk on virtual|\d\. false-health`,
 		},
@@ -116,6 +116,11 @@ func TestGoTestOutput(t *testing.T) {
 			absent: `problem|incident`,
 		},
 		{
+			name: "passes with the lines that it has printed",
+			test: withKnown("any-outage: stale-watch\nany-outage: false-health"), passes: true,
+			want: []string{`: hung-leader-disk failed as known: stale-watch, false-health\n`},
+		},
+		{
 			name:   "fails before any run if the known failures misspell a scenario",
 			test:   withKnown("hung-leader-dsk: stale-watch"),
 			want:   []string{`Options.Known: no scenario is called "hung-leader-dsk"; the nearest: hung-leader-disk`},
@@ -124,7 +129,7 @@ func TestGoTestOutput(t *testing.T) {
 		{
 			name: "fails for a saved schedule and prints the line that accepts it",
 			test: withSchedule("naive", hang, ""),
-			want: []string{`--- FAIL: \S+/last_night`, `Options.Known:\n +last_night: stale-watch`},
+			want: []string{`--- FAIL: \S+/last_night`, `Options.Known:\n +any-outage: stale-watch`},
 		},
 		{
 			name: "passes if the failure of a saved schedule is known",

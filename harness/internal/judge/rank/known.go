@@ -25,11 +25,15 @@ import (
 //	freshness: HangDisk on the watched leader   the failures of a check that a soak has shrunk to this cause
 //	hung-leader-disk: stale-watch, honesty      problems and checks, in one scenario
 //	hung-leader-disk: isolation: stale-view     a problem, in one check of one scenario
+//	any-outage: stale-watch                     the same forms, in every scenario that has a lasting fault
 //	idle-watch: /shutdown                       no failure, but a watch of this range that gets no update; see idle.go
 //	[election] stale-watch                      any of these forms, for one candidate
 
 // Undiagnosed stands for all failures that no diagnosis fits.
 const Undiagnosed = "undiagnosed"
+
+// AnyOutage takes the place of a scenario in a line, and stands for all scenarios with a lasting fault; see [record.Verdict.HadOutage].
+const AnyOutage = "any-outage"
 
 // These lists hold the names that may appear in a line. checks includes the requirements, some of which share their name with a scenario,
 // such as "calm". recordChecks excludes them.
@@ -191,7 +195,7 @@ func (e KnownEntry) Validate(scenarios []string) error {
 		return nil
 	case slices.Contains(problems, e.Scope) && !isName:
 		return fmt.Errorf("%.100q: want only the problem's name, %s; a comment starts with #", e, e.Scope)
-	case slices.Contains(scenarios, e.Scope) || scenarios == nil && resemblesName(e.Name):
+	case slices.Contains(scenarios, e.Scope) || e.Scope == AnyOutage || scenarios == nil && resemblesName(e.Name):
 		if !isName {
 			return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("problem or check", e.Name, allNames))
 		}
@@ -214,14 +218,15 @@ type Failure struct {
 // Accepts reports whether the entry makes a failure known. It ignores the entry's candidate; see [KnownList.For].
 func (e KnownEntry) Accepts(f Failure) bool {
 	problem := e.namesProblem(f.Verdict)
+	isInScope := e.Scope == f.Scenario || e.Scope == AnyOutage && f.HadOutage && f.Scenario != ""
 	switch {
 	case e.IsIdleWatch():
 		return false
 	case e.Check != "":
-		return problem && e.Scope == f.Scenario && e.Check == f.Check
+		return problem && isInScope && e.Check == f.Check
 	case e.Scope == "":
 		return problem || e.Name == f.Check && f.Cause == ""
-	case e.Scope == f.Scenario:
+	case isInScope:
 		return problem || e.Name == f.Check
 	}
 	return e.Scope == f.Check && (f.Cause != "" && e.Name == f.Cause || problem && e.isOfCheck())

@@ -194,3 +194,17 @@ func TestLineCanNameItsCandidate(t *testing.T) {
 		require.ErrorContains(t, err, "names no failure", line)
 	}
 }
+
+func TestAnyOutageAcceptsOnlyRunsWithALastingFault(t *testing.T) {
+	list, err := ReadKnown("any-outage: one owner: without-its-key\nany-outage: stale-watch", []string{"hung-leader-disk"})
+	require.NoError(t, err)
+
+	for _, v := range []record.Verdict{{Check: rule.OneOwner, Rule: rule.WithoutKey}, {Check: "freshness", Diagnosis: "stale-watch"}} {
+		require.False(t, list.Accepts(Failure{Verdict: v, Scenario: "registration-deleted"}))
+		v.HadOutage = true
+		require.True(t, list.Accepts(Failure{Verdict: v, Scenario: "hung-leader-disk"}))
+		require.False(t, list.Accepts(Failure{Verdict: v}), "a soak has no scenarios")
+	}
+	other := record.Verdict{Check: rule.OneOwner, Rule: rule.TwoOwners, HadOutage: true}
+	require.False(t, list.Accepts(Failure{Verdict: other, Scenario: "hung-leader-disk"}))
+}

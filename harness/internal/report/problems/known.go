@@ -141,7 +141,10 @@ func NothingTested(results []*harness.Result) error {
 
 // PrintKnownLines prints the --known lines that would accept the new failures in the results, if there are any. The lines name the
 // candidate under which their results are listed, unless that name is empty. where names the place to which the user should add them.
-func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, where string) {
+//
+// If joinOutages is set, the scenarios with a lasting fault count as the one scenario [rank.AnyOutage]. What such a fault does to a client
+// depends on the member that each request goes to, and so on the order of goroutines. A line for each scenario would not fit the next run.
+func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, where string, joinOutages bool) {
 	var entries []rank.KnownEntry
 	var elsewhere []string
 	for _, candidate := range slices.Sorted(maps.Keys(byCandidate)) {
@@ -154,7 +157,11 @@ func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, wh
 				}
 			}
 			for _, v := range failures(r) {
-				all = append(all, rank.Failure{Verdict: v, Scenario: r.Scenario})
+				failure := rank.Failure{Verdict: v, Scenario: r.Scenario}
+				if joinOutages && v.HadOutage {
+					failure.Scenario = rank.AnyOutage
+				}
+				all = append(all, failure)
 			}
 		}
 		for _, e := range append(rank.ProposeKnown(all), idle...) {
@@ -178,6 +185,9 @@ func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, wh
 	}
 	if slices.ContainsFunc(entries, rank.KnownEntry.IsIdleWatch) {
 		fmt.Fprintln(out, rank.IdleWatchWarning)
+	}
+	if slices.ContainsFunc(entries, func(e rank.KnownEntry) bool { return e.Scope == rank.AnyOutage }) {
+		fmt.Fprintln(out, rank.AnyOutage+" stands for all scenarios with a lasting fault, because chance decides which of them fail.")
 	}
 	fmt.Fprintf(out, "To accept the new failures, add these lines to %s:\n", where)
 	for _, e := range entries {
