@@ -16,7 +16,8 @@ const maxNames = 6
 
 // summary collects the text with which [Test] ends.
 type summary struct {
-	results                              []*harness.Result
+	// results has one result for each scenario. runs also has those of its other seeds, whose failures fail the test too.
+	results, runs                        []*harness.Result
 	skipped, untested, unjudged, omitted remarks
 	// stuckIn is the scenario whose result has WaitsOutside, if there is one. The later scenarios are omitted.
 	stuckIn string
@@ -46,10 +47,21 @@ func (s *summary) String() string {
 		text += "\n" + line
 	}
 	text += s.skipped.format("skipped") + s.untested.format("not tested") + s.unjudged.format("not judged") + s.omitted.format("omitted")
-	if problems := report.Problems(s.results); problems != "" {
+	if problems := report.Problems(s.withFailedRuns()); problems != "" {
 		text += "\n\n" + problems
 	}
 	return text
+}
+
+// withFailedRuns returns the results, followed by the runs of other seeds that have a new failure.
+func (s *summary) withFailedRuns() []*harness.Result {
+	all := slices.Clone(s.results)
+	for _, r := range s.runs {
+		if r.Outcome == record.Failed && !r.Known && !slices.Contains(all, r) {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 // remark is a text that applies to one or more scenarios.

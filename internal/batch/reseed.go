@@ -25,11 +25,19 @@ const maxRuns = 8
 // If the first run has a new failure of a check other than freshness, Reseed searches the next seeds for a run with the same failures and
 // also a stale view. Otherwise the stale view would appear only after the user has accepted the first failure as known.
 func Reseed(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
-	return ReseedInTest(func() {}, seed, run)
+	return reseed(func() {}, seed, run, false)
 }
 
 // ReseedInTest is [Reseed] for a test. helper is its t.Helper, so that a failure points to the user's line and not to this function.
+//
+// It does not stop at a new failure, but runs all the seeds that the test will run once that failure is known. Otherwise the known lines
+// that the test prints would lack the failures of the remaining seeds.
 func ReseedInTest(helper func(), seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
+	helper()
+	return reseed(helper, seed, run, true)
+}
+
+func reseed(helper func(), seed uint64, run func(seed uint64) *harness.Result, runsAllSeeds bool) *harness.Result {
 	helper()
 	result := run(seed)
 	if !isDoubtfulPass(result) {
@@ -39,11 +47,12 @@ func ReseedInTest(helper func(), seed uint64, run func(seed uint64) *harness.Res
 	runs := 1
 	wall := result.Wall
 	chosen := 1 // which run produced result, counted from 1
-	for runs < maxRuns && (chosen == 1 || isAccepted(result)) {
+	isSearching := func() bool { return chosen == 1 || isAccepted(result) }
+	for runs < maxRuns && (isSearching() || runsAllSeeds && result.Outcome == record.Failed) {
 		next := run(seed + uint64(runs))
 		runs++
 		wall += next.Wall
-		if isWorse(next, result) {
+		if isSearching() && isWorse(next, result) {
 			result = next
 			chosen = runs
 		}

@@ -143,3 +143,17 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 		})
 	}
 }
+
+func TestGoTestRunsAllSeedsAfterAFailure(t *testing.T) {
+	var seeds []uint64
+	result := ReseedInTest(t.Helper, 1, func(seed uint64) *harness.Result {
+		seeds = append(seeds, seed)
+		if seed == 1 {
+			return &harness.Result{Seed: seed, Outcome: record.Passed, Record: stalledRecord(2)}
+		}
+		return &harness.Result{Seed: seed, Outcome: record.Failed}
+	})
+	require.Len(t, seeds, maxRuns)
+	require.EqualValues(t, 2, result.Seed)
+	require.EqualValues(t, 1, SummarizeSeeds(result).FirstSeed())
+}
