@@ -551,7 +551,8 @@ func TestClaimIsJudgedByEachOfItsKeys(t *testing.T) {
 }
 
 func TestFaultMayPrecedeTheFirstSightOfAClaim(t *testing.T) {
-	next := all(held("alpha", 2, 12, never), owns("alpha", 2, 12, never))
+	declared := func(r *record.Record) { r.LockPrefixes = []string{"/locks/l/"} }
+	next := all(declared, held("alpha", 2, 12, never), owns("alpha", 2, 12, never))
 	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name:    "passes if the key was revoked just before the claim was seen",
