@@ -10,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/report/explain/snippets"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -110,4 +111,28 @@ func TestReadyMadeTestRequiresTheAddress(t *testing.T) {
 		"it returns with its address":    {test(alwaysAddr), "lost-lease", "", "kept +lost-lease"},
 		"its value is always empty":      {test(neverAddr), "lost-lease", "", "kept +lost-lease"},
 	})
+}
+
+func TestWriteWithoutADeadlineIsDiagnosed(t *testing.T) {
+	c := contract.NewRegistration("mine", func(p contract.Process) (func() error, error) {
+		go snippets.Retry(p.Context, func(ctx context.Context) error {
+			err := snippets.Register(ctx, p.Client, "/own/"+p.Addr, p.Addr, p.TTL)
+			_, _ = p.Client.Put(ctx, "/last-loss", p.Addr)
+			return err
+		})
+		return nil, nil
+	})
+	r := runCandidate(t, c, func(w *harness.World, alpha *harness.Cluster) {
+		var drops []*harness.Injection
+		for _, m := range alpha.Members() {
+			drops = append(drops, w.Inject(fault.DropAnswer(m, "Put")))
+		}
+		w.Inject(fault.LoseLease(alpha))
+		w.Sleep(8 * time.Second)
+		for _, drop := range drops {
+			drop.Heal()
+		}
+		w.Sleep(40 * time.Second)
+	})
+	require.Contains(t, problemsOf(r), "no-retry", r)
 }
