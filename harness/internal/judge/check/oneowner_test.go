@@ -420,7 +420,8 @@ func TestRevokedClaimHasGracePeriod(t *testing.T) {
 			name: "fails if two claims overlapped before the key was revoked",
 			history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 24), revoked("alpha", 20, key(1)), held("alpha", 2, 15, never),
 				manager2(owns("alpha", 2, 19, never))),
-			want: record.Failed, evidence: []string{`two managers owned lock l for 1s, from 19\.000s to 20\.000s`},
+			want:     record.Failed,
+			evidence: []string{`two managers owned lock l for 1s, from 19\.000s to 20\.000s`},
 		},
 	})
 }
@@ -540,7 +541,8 @@ func TestClaimIsJudgedByEachOfItsKeys(t *testing.T) {
 			name: "fails if the owner keeps its claim while its new key waits behind another owner",
 			history: run(firstKey, held("alpha", 3, 20.5, never), held("alpha", 2, 21, never), owns("alpha", 1, 10, 22), laterKey(2, 21),
 				manager2(owns("alpha", 3, 20.5, never))),
-			want: record.Failed, evidence: []string{`two managers owned lock l for 1s, from 21\.000s`, `manager 1 claimed lock l from 10\.000s`},
+			want:     record.Failed,
+			evidence: []string{`two managers owned lock l for 1s, from 21\.000s`, `manager 1 claimed lock l from 10\.000s`},
 		},
 		{
 			name:    "fails if the claim outlasts its second key, which no fault has taken",
