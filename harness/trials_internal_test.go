@@ -14,7 +14,7 @@ import (
 func TestSeriesKeepsEachFieldOfARun(t *testing.T) {
 	one := &Result{
 		Scenario: "scenario", Engine: "engine", Manager: "manager", Workload: "workload", Seed: 1, Again: "again", Job: true,
-		Outcome: record.Failed, Cause: "cause", Usage: true, Stalled: &StalledError{},
+		Outcome: record.Failed, Cause: "cause", Usage: true, Stalled: &StalledError{}, WaitsOutside: true,
 		Recovery: 2, Bound: 3, Waited: 4, MaxStaleness: 5, Wall: 6, Virtual: 7,
 		Verdicts: []record.Verdict{{Check: "freshness"}}, Record: &record.Record{}, Harm: &judge.Harm{},
 	}

@@ -65,7 +65,15 @@ func TestPassSaysWhatItCovered(t *testing.T) {
 
 func TestPassNamesItsLimits(t *testing.T) {
 	if inChild(t, "PASS", `3 runs passed.*limits: cut short by Options.Runs, complete up to 0 deviations; in 3, .* after Options.Steps`) {
-		exploreAdd(t, Add, etcdtest.Options{Runs: 3, Steps: 2})
+		// The callers only read, because a write after Options.Steps fails the test.
+		etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+			client := etcd.Client()
+			readTwice := func() {
+				must(client.Get(t.Context(), "/a"))
+				must(client.Get(t.Context(), "/b"))
+			}
+			etcd.Race(readTwice, readTwice)
+		}, etcdtest.Options{Runs: 3, Steps: 2})
 	}
 }
 
