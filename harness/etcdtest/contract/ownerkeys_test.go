@@ -87,6 +87,45 @@ func TestLockIsFoundAmongOtherKeys(t *testing.T) {
 	}
 }
 
+// byOldestKey is a home-made queue whose leader also needs the constant key /id. If waits is false, a standby gives up after one look.
+func byOldestKey(waits bool) term {
+	return func(ctx context.Context, p contract.Process, leads func(bool)) error {
+		defer leads(false)
+		session, err := concurrency.NewSession(p.Client, concurrency.WithTTL(10))
+		if err != nil {
+			return err
+		}
+		defer session.Close()
+		own := "/queue/" + p.Addr
+		_, _ = p.Client.Put(ctx, "/id", "7")
+		_, _ = p.Client.Put(ctx, own, "", clientv3.WithLease(session.Lease()))
+
+		for ok := true; ok; ok = waits && snippets.Pause(ctx, 200*time.Millisecond) {
+			id, _ := p.Client.Get(ctx, "/id")
+			oldest, err := p.Client.Get(ctx, "/queue/", clientv3.WithFirstCreate()...)
+			if err != nil || id == nil || id.Count == 0 {
+				return err
+			}
+			leads(oldest.Count > 0 && string(oldest.Kvs[0].Key) == own)
+		}
+		<-ctx.Done()
+		return nil
+	}
+}
+
+func TestConstantKeyIsNotTakenForTheLock(t *testing.T) {
+	for name, c := range map[string]struct{ waits, startsOnce bool }{
+		"the standby takes over": {waits: true}, "it never does": {}, "there is no standby": {waits: true, startsOnce: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			candidate := contract.NewElection("mine", repeating(byOldestKey(c.waits)))
+			candidate.StartsOnce = c.startsOnce
+			r := runCandidate(t, candidate, stayCalm)
+			require.Equal(t, []string{"/queue/"}, r.Record.LockPrefixes, r)
+		})
+	}
+}
+
 func TestTwoLeadersWithoutALeaseFail(t *testing.T) {
 	c := contract.NewElection("mine", repeating(byRewriting("/db/leader", 15*time.Second)))
 	r := runScenario(t, "owner-blackholed", c, 1)

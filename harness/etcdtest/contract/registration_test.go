@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -68,6 +69,15 @@ func TestFaultWaitsForASlowRegistration(t *testing.T) {
 		return c
 	}
 	correct, neverRewrites := warmsUp(registersWith(alwaysAddr)), warmsUp(leaseKeeper)
+	locksFirst := func(p contract.Process) (func() error, error) {
+		lease, err := p.Client.Grant(p.Context, 10)
+		if err != nil {
+			return nil, err
+		}
+		_, _ = p.Client.Put(p.Context, "/starting", "", clientv3.WithLease(lease.ID))
+		_, _ = p.Client.Revoke(p.Context, lease.ID)
+		return neverRewrites(p)
+	}
 
 	for name, c := range map[string]struct {
 		scenario  string
@@ -76,6 +86,7 @@ func TestFaultWaitsForASlowRegistration(t *testing.T) {
 	}{
 		"its key is deleted":      {"registration-deleted", contract.NewRegistration("mine", neverRewrites), "key-not-rewritten"},
 		"the same beside a cache": {"registration-deleted", alsoCaches(neverRewrites), "key-not-rewritten"},
+		"the same after a lock":   {"registration-deleted", contract.NewRegistration("mine", locksFirst), "key-not-rewritten"},
 		"it puts its key back":    {"registration-deleted", contract.NewRegistration("mine", correct), ""},
 		"it cannot revoke":        {"close-while-everything-hangs", contract.NewRegistration("mine", correct), ""},
 	} {

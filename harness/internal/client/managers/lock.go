@@ -55,21 +55,21 @@ func (g *Group) FindLock() (keys delivery.Range, err error) {
 		return keys, err
 	}
 
-	locks, err := contendedLocks(c, owner, standby)
+	locks, others, err := contendedLocks(c, owner, standby)
 	if err != nil {
 		return keys, err
 	}
 	// If the code takes several locks but claims only one, that is the one which makes the standby claim when it gets it.
-	if len(locks) > 1 && len(g.Workload.Locks) == 1 && !standby.hasClaimed(c) {
-		if i := slices.IndexFunc(locks, func(lock delivery.Range) bool { return g.handOver(c, lock, standby) }); i >= 0 {
-			locks = locks[i : i+1]
+	if all := slices.Concat(locks, others); len(all) > 1 && len(g.Workload.Locks) == 1 && !standby.hasClaimed(c) {
+		if i := slices.IndexFunc(all, func(lock delivery.Range) bool { return g.handOver(c, lock, standby) }); i >= 0 {
+			return all[i], nil
 		}
 	}
 
 	const declare = "declare the lock by calling SetLocks on the candidate's workload"
 	switch len(locks) {
 	case 0:
-		return keys, errors.New("it acts as the owner, but has taken no lock under a lease, and has written no key that a standby reads; " +
+		return keys, errors.New("it acts as the owner, but has taken no lock under a lease, and its instances share no key without one; " +
 			"if it has a lock, " + declare)
 	case 1:
 		return locks[0], nil
@@ -95,11 +95,11 @@ func (m *Manager) TriedLocks(c *cluster.Cluster) []delivery.Range {
 	return QueryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
 }
 
-// contendedLocks returns the locks that the claims of two instances may be about, the likeliest first.
-func contendedLocks(c *cluster.Cluster, owner, standby *Manager) (locks []delivery.Range, err error) {
+// contendedLocks returns the locks that the claims of two instances are probably about, and others that are possible too.
+func contendedLocks(c *cluster.Cluster, owner, standby *Manager) (locks, others []delivery.Range, err error) {
 	locks = delivery.CommonLocks(owner.TriedLocks(c), standby.TriedLocks(c))
 	if len(locks) == 0 {
-		locks, err = possibleLocks(c, owner, standby)
+		locks, others, err = possibleLocks(c, owner, standby)
 	}
 
 	for i, lock := range locks {
@@ -108,15 +108,16 @@ func contendedLocks(c *cluster.Cluster, owner, standby *Manager) (locks []delive
 			locks[i] = folderOf(lock.Key)
 		}
 	}
-	return locks, err
+	return locks, others, err
 }
 
-// possibleLocks returns what may be the lock if the standby has not tried to take any lock of the owner:
+// possibleLocks returns what may be the lock if the standby has not tried to take any lock of the owner. locks are of the first of these
+// kinds that occurs, and others are of the next kind:
 //
 //   - A lock that the owner has taken, since some standbys only read a lock while it is held.
-//   - If there is none, a key without a lease that the standby reads. The owner may keep that key by rewriting it.
 //   - A folder in which both have a key under a lease. That is either a home-made queue, or the place where the instances register.
-func possibleLocks(c *cluster.Cluster, owner, standby *Manager) (locks []delivery.Range, err error) {
+//   - A key without a lease that the standby reads. The owner may keep that key by rewriting it.
+func possibleLocks(c *cluster.Cluster, owner, standby *Manager) (locks, others []delivery.Range, err error) {
 	var folders []delivery.Range
 	standbyFolders := standby.leasedFolders(c)
 	locks = owner.TriedLocks(c)
@@ -131,10 +132,14 @@ func possibleLocks(c *cluster.Cluster, owner, standby *Manager) (locks []deliver
 	}
 	slices.SortFunc(folders, func(a, b delivery.Range) int { return strings.Compare(a.Key, b.Key) })
 
-	if len(locks) == 0 {
-		locks, err = standby.unleasedKeysRead(c)
+	if len(locks) > 0 {
+		return locks, folders, nil
 	}
-	return append(locks, folders...), err
+	unleased, err := standby.unleasedKeysRead(c)
+	if len(folders) > 0 {
+		return folders, unleased, err
+	}
+	return unleased, nil, err
 }
 
 // leasedFolders returns the keys that the manager has put under a lease, by their folder. A key that is in no folder stands for itself.
@@ -163,7 +168,7 @@ func (m *Manager) unleasedKeysRead(c *cluster.Cluster) (unleased []delivery.Rang
 	}
 	slices.Sort(keys)
 
-	existing, err := cluster.Existing(m.run.Context, c, slices.Compact(keys))
+	existing, _, err := cluster.Lookup(m.run.Context, c, slices.Compact(keys))
 	for _, kv := range existing {
 		if kv.Lease == 0 {
 			unleased = append(unleased, delivery.Range{Key: string(kv.Key)})
@@ -198,7 +203,7 @@ func (g *Group) handOver(c *cluster.Cluster, lock delivery.Range, standby *Manag
 		if standby.hasClaimed(c) {
 			return true
 		}
-		_ = c.Do(g.Run.Context, deleteOldest) // if this fails, the standby does not claim, and the user is asked to declare the lock
+		_ = c.Do(g.Run.Context, deleteOldest) // if this fails, the standby does not claim
 		return false
 	})
 	return hasClaimed

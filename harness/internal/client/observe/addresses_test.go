@@ -25,7 +25,9 @@ func TestOnlyAReturnedKeyNeedsItsAddress(t *testing.T) {
 		"it returns with the address":         {[]keys{first, nil, {kv("/a", 5, 1, addr)}}, nil},
 		"it gets the address later":           {[]keys{first, {kv("/a", 5, 1, "")}, {kv("/a", 5, 2, addr)}}, nil},
 		"it changes without a loss":           {[]keys{first, {kv("/a", 1, 2, "draining")}}, nil},
-		"its value at the return is unknown":  {[]keys{first, {kv("/a", 5, 2, "draining")}}, nil},
+		"it is put twice between two calls":   {[]keys{first, {kv("/a", 5, 2, "")}}, []string{"/a"}},
+		"it returns as it was":                {[]keys{first, {kv("/a", 1, 2, "draining")}, {kv("/a", 5, 1, "draining")}}, nil},
+		"it changes, and then returns empty":  {[]keys{first, {kv("/a", 1, 2, "draining")}, {kv("/a", 5, 1, "")}}, []string{"/a"}},
 		"its first value had no address":      {[]keys{{kv("/a", 1, 1, "")}, {kv("/a", 1, 2, addr)}, {kv("/a", 5, 1, "")}}, nil},
 		"another key has no address":          {[]keys{first, {kv("/b", 5, 1, "")}}, nil},
 		"it is named after its lease": {

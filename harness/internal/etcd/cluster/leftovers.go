@@ -32,7 +32,7 @@ func RemainingLeases(c *Cluster) (left []string) {
 
 // RemainingKeys describes those of the given keys that still exist in the cluster.
 func RemainingKeys(c *Cluster, keys []string) (left []string) {
-	missing, err := Missing(c.run.Context, c, keys)
+	_, missing, err := Lookup(c.run.Context, c, keys)
 	if err != nil {
 		return c.describeReadError("keys", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -154,46 +153,31 @@ func IsEmpty(ctx context.Context, c *Cluster, r delivery.Range) bool {
 	return err == nil && found.Count == 0
 }
 
-// Missing returns the keys that do not exist in the cluster.
-func Missing(ctx context.Context, c *Cluster, keys []string) (missing []string, err error) {
-	responses, err := getEach(ctx, c, keys, clientv3.WithCountOnly())
-	for i, r := range responses {
-		if r.GetResponseRange().GetCount() == 0 {
-			missing = append(missing, keys[i])
-		}
-	}
-	return missing, err
-}
-
-// Existing returns those of the keys that exist in the cluster, with their values.
-func Existing(ctx context.Context, c *Cluster, keys []string) (existing []*mvccpb.KeyValue, err error) {
-	responses, err := getEach(ctx, c, keys)
-	for _, r := range responses {
-		existing = append(existing, r.GetResponseRange().GetKvs()...)
-	}
-	return existing, err
-}
-
-// getEach reads the keys from one member, and returns the responses in the same order.
-func getEach(ctx context.Context, c *Cluster, keys []string, options ...clientv3.OpOption) (responses []*pb.ResponseOp, err error) {
+// Lookup reads keys from one member. It returns those that exist, with their values, and the names of the others.
+func Lookup(ctx context.Context, c *Cluster, keys []string) (existing []*mvccpb.KeyValue, missing []string, err error) {
 	if len(keys) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
-	options = append(options, clientv3.WithSerializable())
 	_, err = Read(ctx, c, func(ctx context.Context, d engine.Direct) error {
-		responses = nil
+		existing, missing = nil, nil
 		for some := range slices.Chunk(keys, maxOps) {
 			var gets []clientv3.Op
 			for _, key := range some {
-				gets = append(gets, clientv3.OpGet(key, options...))
+				gets = append(gets, clientv3.OpGet(key, clientv3.WithSerializable()))
 			}
 			resp, err := d.Txn(ctx).Then(gets...).Commit()
 			if err != nil {
 				return err
 			}
-			responses = append(responses, resp.Responses...)
+			for i, key := range some {
+				found := resp.Responses[i].GetResponseRange().GetKvs()
+				existing = append(existing, found...)
+				if len(found) == 0 {
+					missing = append(missing, key)
+				}
+			}
 		}
 		return nil
 	})
-	return responses, err
+	return existing, missing, err
 }
