@@ -206,8 +206,29 @@ func (o *ownership) lostKeyAsItWon(all []*ownership) bool {
 	}
 	return slices.ContainsFunc(o.owner.Taken, func(t record.Taken) bool {
 		isOfLock := t.Cluster == o.Cluster && hasAnyPrefix(t.Key, o.searchPrefixes())
-		return isOfLock && between(t.At, o.From-delay, o.From+delay) && !o.hasRivalAt(all, t.At)
+		if !isOfLock || !between(t.At, o.From-delay, o.From+delay) {
+			return false
+		}
+		return !o.hasRivalAt(all, t.At) && !o.wasBehindRivalKey(t.At)
 	})
+}
+
+// wasBehindRivalKey reports whether the oldest key of the lock belonged to another manager when a fault took keys at the given time. That
+// manager may have stepped down long before.
+func (o *ownership) wasBehindRivalKey(at time.Duration) bool {
+	r := o.owner
+	var oldest record.Holding
+	for _, h := range r.Holdings {
+		isOfLock := h.Cluster == o.Cluster && hasAnyPrefix(h.Key, o.searchPrefixes())
+		// The harness sees a deletion late, so a key that seems to end at that time may have been gone already, unless the fault took it.
+		wasTaken := slices.Contains(r.Taken, record.Taken{Cluster: h.Cluster, Key: h.Key, At: at})
+		remained := r.Ended(h.To) > at+r.Bounds().DeliveryTime()
+		existed := between(at, h.From, r.Ended(h.To)) && (wasTaken || remained)
+		if isOfLock && existed && (oldest.Key == "" || h.Created < oldest.Created) {
+			oldest = h
+		}
+	}
+	return slices.ContainsFunc(r.Leases, func(l record.Lease) bool { return l.ID == oldest.Lease && l.Manager != r.Manager })
 }
 
 // resolveKey sets o.key, o.keySpans and o.deletedAt: when the claim's key existed, and when a fault deleted it.

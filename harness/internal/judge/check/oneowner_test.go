@@ -554,6 +554,7 @@ func TestClaimIsJudgedByEachOfItsKeys(t *testing.T) {
 
 func TestFaultMayPrecedeTheFirstSightOfAClaim(t *testing.T) {
 	declared := func(r *record.Record) { r.LockPrefixes = []string{"/locks/l/"} }
+	rivalsLease := func(r *record.Record) { r.Leases = append(r.Leases, record.Lease{Cluster: "alpha", ID: 3, Manager: 2}) }
 	next := all(declared, held("alpha", 2, 12, never), owns("alpha", 2, 12, never))
 	checkHistories(t, OneOwner{}, []verdictCase{
 		{
@@ -569,6 +570,18 @@ func TestFaultMayPrecedeTheFirstSightOfAClaim(t *testing.T) {
 			history: run(held("alpha", 3, 5, 10), revoked("alpha", 9.99, key(1), key(3)), ownsPrefix(10, 11), next,
 				manager2(owns("alpha", 3, 5, 10))),
 			want: record.Failed, evidence: []string{`without its key`},
+		},
+		{
+			name: "fails if the manager was waiting behind the key of an owner that had stepped down",
+			history: run(held("alpha", 3, 5, 10), rivalsLease, revoked("alpha", 9.99, key(1), key(3)), ownsPrefix(10, 11), next,
+				manager2(owns("alpha", 3, 5, 8))),
+			want: record.Failed, evidence: []string{`without its key`},
+		},
+		{
+			name: "passes if the former owner's key had just gone by itself",
+			history: run(held("alpha", 3, 5, 10), rivalsLease, revoked("alpha", 9.99, key(1)), ownsPrefix(10, 11), next,
+				manager2(owns("alpha", 3, 5, 8))),
+			want: record.Passed,
 		},
 	})
 }
