@@ -12,7 +12,7 @@ import (
 // whose names begin with a dot. Subtests are named after the files, so 2027/outage.txt runs as 2027-outage, and they run in name order. A
 // file that is empty or cannot be parsed fails its subtest; a folder with no such files fails t.
 //
-//	//go:embed corpus/*.txt
+//	//go:embed corpus
 //	var corpus embed.FS
 //
 //	//go:embed known-failures.txt
@@ -48,12 +48,13 @@ type File struct {
 	path  string
 }
 
-// Files returns the schedules that [Corpus] would run for the folder root, which may be missing. If root is a file, Files returns that
+// Files returns the schedules that [Corpus] would run for the folder root, which may be missing unless its name has an extension.
+// If root is a file, Files returns that
 // file, whatever its name.
 func Files(files fs.FS, root string) ([]File, error) {
 	info, err := fs.Stat(files, root)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && !hasScheduleExtension(root):
+	case errors.Is(err, fs.ErrNotExist) && path.Ext(root) == "":
 		return nil, nil
 	case err != nil:
 		return nil, err

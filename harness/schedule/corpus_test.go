@@ -52,7 +52,7 @@ func TestFilesFindsSchedulesAsPeopleSaveThem(t *testing.T) {
 		require.Equal(t, want, names, root)
 	}
 
-	for _, root := range []string{"missing.txt", "broken"} {
+	for _, root := range []string{"missing.txt", "missing.schedule", "broken"} {
 		_, err := Files(files, root)
 		require.ErrorIs(t, err, fs.ErrNotExist, root)
 	}

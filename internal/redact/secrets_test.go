@@ -165,6 +165,7 @@ func TestCommaDoesNotEndSecret(t *testing.T) {
 		}
 
 		assert.NotContains(t, Hide("app --secret={dir}/file,token="+secret), tail)
+		assert.NotContains(t, Hide("app --secret={dir}/file,"+secret), tail)
 
 		variable := "PASSWORD=" + secret
 		assert.NotContains(t, HideArgs([]string{"--env", variable}), tail)

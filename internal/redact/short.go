@@ -34,7 +34,7 @@ func isHarmlessTemplate(name, value string) bool {
 	if !hasPlaceholder(value) {
 		return false
 	}
-	isPath := strings.HasPrefix(withoutQuotes(value), "{dir}/") && !strings.Contains(value, "=") // other settings may follow a path
+	isPath := strings.HasPrefix(withoutQuotes(value), "{dir}/") && !strings.ContainsAny(value, "=,") // a secret may follow a path
 	isSecretPart := func(part string) bool { return isLikelySecret(name, part) }
 	return isPath || !slices.ContainsFunc(placeholder.Split(withoutQuotes(value), -1), isSecretPart)
 }
