@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"errors"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 )
@@ -14,7 +15,7 @@ func learnRoutine(ctx context.Context, e Engine, s Scenario, c Candidate, o Opti
 		return
 	}
 	if isLab := o.OnWorkloadChange != nil; isLab {
-		rec.Scenario.UnknownRoutine = "the lab cannot make such a run, so replay the saved schedule"
+		rec.Scenario.UnknownRoutine = true
 		return
 	}
 
@@ -42,7 +43,8 @@ func learnRoutine(ctx context.Context, e Engine, s Scenario, c Candidate, o Opti
 	})
 
 	ran.result.Wall += calm.result.Wall
-	if !isComplete {
-		rec.Scenario.UnknownRoutine = "that run ended early"
+	// If both runs ended early, the manager has probably crashed in both, and that failure must stand.
+	if !isComplete && !ran.endedEarly {
+		ran.invalid = errors.New("the client may have flooded etcd, but the run without faults that would show its routine ended early")
 	}
 }

@@ -107,6 +107,7 @@ func TestClientCannotSetItsOwnFloodLimit(t *testing.T) {
 	}{
 		"a retry storm":                       {0, []task{storm}, true},
 		"a retry storm after a busy start":    {0, []task{load, storm}, true},
+		"a retry storm after a huge start":    {0, []task{loadUsers(1500, 0), storm}, true},
 		"a retry storm after a slow start":    {15 * time.Second, []task{loadUsers(400, 20*ms), heartbeat(6*ms, nothing)}, true},
 		"refused writes from the start":       {15 * time.Second, []task{repeatEvery(25*ms, putWithMissingLease)}, true},
 		"refused renewals from the start":     {15 * time.Second, []task{repeatEvery(25*ms, renewMissingLease)}, true},

@@ -49,7 +49,7 @@ func (o Gentleness) judge(m *manager) []record.Verdict {
 	var closest window
 	for _, t := range m.tenures {
 		for _, most := range t.busiestWindows() {
-			if most.isOverBudget() && m.Scenario.UnknownRoutine == "" {
+			if most.isOverBudget() && !m.Scenario.UnknownRoutine {
 				wrong = append(wrong, t.budgetViolation(most))
 			}
 			if most.ratio() > closest.ratio() {
@@ -64,8 +64,8 @@ func (o Gentleness) judge(m *manager) []record.Verdict {
 	}
 	if closest.isOverBudget() {
 		return only(record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Evidence: fmt.Sprintf(
-			"%d %s in %v are a flood, unless the client also sends them in a run without faults; %s",
-			closest.sent, closest.kind.name, m.Bounds().Window(), m.Scenario.UnknownRoutine)})
+			"%d %s in %v are a flood, unless the client also sends them in a run without faults; replay the saved schedule to find out",
+			closest.sent, closest.kind.name, m.Bounds().Window())})
 	}
 	if closest.allowed == 0 {
 		return only(skipped(o, "the manager never had a cluster long enough to measure its traffic"))
@@ -109,13 +109,17 @@ func (t *tenure) busiestWindows() (all []window) {
 		sent := t.countsPerSecond(what)
 		caused := t.causedTraffic(what, sent)
 		routine := t.routine(what)
-		t.addStart(caused, sent, routine.Start)
+		successes := t.successesPerSecond(what)
+		t.addStart(caused, successes, routine.Start)
 		reloaded := 0 // how much traffic has been attributed to repetitions of the start
 		for from := int(t.From / time.Second); from <= min(int(t.To/time.Second)-length, len(sent)-1); from++ {
 			w := window{cluster: t.cluster, kind: what, from: from}
 			last := min(from+length, len(sent)) - 1
+			succeeded := 0
 			for s := from; s <= last; s++ {
-				w.sent, w.allowed = w.sent+sent[s], w.allowed+caused[s]
+				w.sent += sent[s]
+				w.allowed += caused[s]
+				succeeded += successes[s]
 			}
 			if w.sent == 0 {
 				continue
@@ -125,7 +129,8 @@ func (t *tenure) busiestWindows() (all []window) {
 			budgets.Faults, budgets.Clients, budgets.Updates = t.faultStarts(during), 1+t.targetChangeCount(during), t.updateCount(during)
 			w.allowed += what.allowed(budgets, w.calm) + routine.Rate*length*budgets.Members
 			if w.isOverBudget() {
-				reload := min(w.sent-w.allowed, routine.Start*t.reasonsToReload(during.To)-reloaded)
+				// Only successful requests can be a reload. Otherwise a large start would pay for a storm of refused ones.
+				reload := min(w.sent-w.allowed, succeeded, routine.Start*t.reasonsToReload(during.To)-reloaded)
 				reloaded += reload
 				w.allowed += reload
 				caused[last] += reload // for the next windows, which overlap this one

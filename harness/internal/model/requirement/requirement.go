@@ -29,10 +29,10 @@ type Set struct {
 	WrittenKeys []string
 	// KeptKeys lists the own keys that the manager has given up, although another run has shown that it keeps them on healthy clusters.
 	KeptKeys []string
-	// Routines is what the managers sent in a run without faults. Such a run is made only if they seem to have flooded etcd. If it was
-	// needed but could not be completed, UnknownRoutine says why.
+	// Routines is what the managers sent in a run without faults. Such a run is made only if they seem to have flooded etcd.
+	// UnknownRoutine means that it was needed in the lab, which cannot make it.
 	Routines       []delivery.Routine
-	UnknownRoutine string
+	UnknownRoutine bool
 }
 
 // IsZero reports whether r has no requirements and no reason to skip the run.
