@@ -280,6 +280,7 @@ func TestFloodWithoutFaultsHidesNoOtherFlood(t *testing.T) {
 			if floodsAfterFault && !inChild(t, "FAIL", `a request flooded etcd.*Range /retried at assertions_test.go:\d+`) {
 				return
 			}
+			runs := 0
 			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				client := etcd.Client()
 				hasFailed := len(readKeys(t, etcd, 1)) > 0
@@ -288,7 +289,8 @@ func TestFloodWithoutFaultsHidesNoOtherFlood(t *testing.T) {
 						_, _ = client.Get(t.Context(), key)
 					}
 				}
-				repeat("/ready")
+				runs++
+				repeat(fmt.Sprint("/ready/", runs))
 				if hasFailed && floodsAfterFault {
 					repeat("/retried")
 				}

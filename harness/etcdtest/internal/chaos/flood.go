@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ const (
 	// roundTrip is the longest gap between two requests that does not count as a pause.
 	roundTrip = time.Millisecond
 )
+
+var digits = regexp.MustCompile(`[0-9*]`)
 
 // traffic detects loops that send requests without a pause.
 type traffic struct {
@@ -62,10 +65,8 @@ func (r *Run) countRepeat(m *message) {
 	if m.repeats != FloodSize || r.clock.finished {
 		return
 	}
-	id := m.method + " " + m.site
-	if !m.is(isRenewal) { // the key of a renewal is the ID of its lease, which differs between runs
-		id += " " + m.key
-	}
+	// A number in the key may differ between runs. The key of a renewal is the ID of its lease.
+	id := m.method + " " + m.site + " " + digits.ReplaceAllString(m.key, "")
 	if !slices.ContainsFunc(t.floods, func(f FloodingRequest) bool { return f.ID == id }) {
 		t.floods = append(t.floods, FloodingRequest{ID: id, Text: m.String()})
 	}
