@@ -32,6 +32,21 @@ func TestWaitingOutAShortHangIsNotJudged(t *testing.T) {
 	}
 }
 
+func TestSecondStepDoesNotMakeAShortFaultLong(t *testing.T) {
+	watcher := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
+	for _, steps := range []string{
+		"5s for 5s HangDisk(alpha/m1); 7s for 4s Isolate(alpha/m1)",
+		"5s for 6s SilenceWatch(alpha/m1); 6s for 5s WithholdEvents(alpha/m1)",
+		"5s for 4s SilenceWatch(alpha/m1); 6s for 4s Rest(alpha)",
+	} {
+		t.Run(steps, func(t *testing.T) {
+			r := executeSchedule(t, "cluster alpha 3; watch alpha/m1; "+steps, watcher)
+			require.Equal(t, record.NotJudged, r.Outcome, r)
+			require.Contains(t, r.Cause, "no fault lasted long enough")
+		})
+	}
+}
+
 func TestFaultWithoutAnUpdateToMiss(t *testing.T) {
 	watcher := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))
 	for name, test := range map[string]struct {
