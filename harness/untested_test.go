@@ -228,6 +228,11 @@ func TestWatchOfDeletionsOnlyIsSkipped(t *testing.T) {
 	require.False(t, r.Usage)
 	require.Contains(t, r.Cause, "it watches only the deletions in /shop/*")
 
+	both := concurrently(watching("/shop/", time.Hour), watchDeletions)
+	r = execute(t, oneMember, harness.NewClient("mine", both, harness.Keys(shopKeys)), startManager)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, r.String(), "not tested: its watch of the deletions in /shop/*")
+
 	r = execute(t, oneMember, harness.NewClient("mine", read, harness.Keys(shopKeys)), startManager)
 	require.True(t, r.Usage, r)
 	require.Contains(t, r.Cause, "neither watches nor polls it")

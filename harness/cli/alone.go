@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// One step of a schedule can hide a client's failure under another. So try and soak rerun the parts of a schedule that has not failed, such
-// as each fault alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
+// One step of a schedule can hide a client's failure under another. So try and soak may rerun the parts of a schedule that has not failed,
+// such as each fault alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
 
 // failsAlone returns the first of a schedule's [schedule.Schedule.Parts] that has a new failure, and its result. If there is none, the
 // result is nil. execute must mark the failures that are known, or that the baseline has too.

@@ -17,7 +17,7 @@ import (
 
 // idleRangeVerdicts returns a "not tested" verdict for the watched ranges that got no update, and one for such polled ranges. The first
 // keeps the run from passing; see [rank.KnownList.JudgeIdleWatches]. The second does not, because a health check often reads a key that
-// does not exist.
+// does not exist. A watch of deletions gets such a verdict too.
 func idleRangeVerdicts(rec *record.Record) (verdicts []record.Verdict) {
 	watched, polled := idleRanges(rec)
 	untested := record.Verdict{Check: rule.Fresh, Outcome: record.Skipped, Rule: rule.Untested}
@@ -30,6 +30,12 @@ func idleRangeVerdicts(rec *record.Record) (verdicts []record.Verdict) {
 	if len(polled) > 0 {
 		untested.Evidence = rank.DescribeIdle("poll", idleAdvice(rec, polled))
 		verdicts = append(verdicts, untested)
+	}
+	for _, c := range rec.Clusters {
+		if log := rec.DeliveryLog(c.Name); rec.Viewless && log != nil && len(log.DeletionWatches) > 0 {
+			untested.Evidence = "its watch of the deletions in " + delivery.List(log.DeletionWatches) + ", since Stormwatch tests with puts"
+			return append(verdicts, untested)
+		}
 	}
 	return verdicts
 }

@@ -27,15 +27,15 @@ func (l *Log) Requested() []Range {
 // RecordDeletionWatch records that etcd has created a watch that filters out puts. The manager does not count as following that range,
 // because the harness tests a watch with puts.
 func (l *Log) RecordDeletionWatch(keys Range) {
-	if !slices.Contains(l.deletionWatches, keys) {
-		l.deletionWatches = append(l.deletionWatches, keys)
+	if !slices.Contains(l.DeletionWatches, keys) {
+		l.DeletionWatches = append(l.DeletionWatches, keys)
 	}
 }
 
 // WatchesOnlyDeletions reports whether the manager has a watch that filters out puts, and nothing else that the harness might judge or
 // that the user could correct.
 func (l *Log) WatchesOnlyDeletions() bool {
-	return len(l.deletionWatches) > 0 && len(l.Follows)+len(l.Refusals)+len(l.UnrenewedKeys()) == 0
+	return len(l.DeletionWatches) > 0 && len(l.Follows)+len(l.Refusals)+len(l.UnrenewedKeys()) == 0
 }
 
 // DialedMembers returns the members that the client has tried to connect to.
@@ -82,7 +82,7 @@ func (l *Log) missingEvidence(barred func(member string) bool) (why, flag string
 		return fmt.Sprintf("it has put %s under a lease that it does not renew", Range{Key: unrenewed[0]}),
 			"If it renews its lease later, raise --ready-within"
 	case l.WatchesOnlyDeletions():
-		return "it watches only the deletions in " + List(l.deletionWatches) + ", and Stormwatch tests a watch with puts",
+		return "it watches only the deletions in " + List(l.DeletionWatches) + ", and Stormwatch tests a watch with puts",
 			"Add --probe with a command that shows whether it works"
 	case len(read) > 0:
 		return "it has read " + List(read) + ", but neither watches nor polls it",

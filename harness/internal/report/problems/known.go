@@ -189,7 +189,11 @@ func PrintKnownLines(out io.Writer, byCandidate map[string][]*harness.Result, wh
 	if slices.ContainsFunc(entries, func(e rank.KnownEntry) bool { return e.Scope == rank.AnyOutage }) {
 		fmt.Fprintln(out, rank.AnyOutage+" stands for all scenarios with a lasting fault, because chance decides which of them fail.")
 	}
-	fmt.Fprintf(out, "To accept the new failures, add these lines to %s:\n", where)
+	what := "the new failures"
+	if !slices.ContainsFunc(entries, func(e rank.KnownEntry) bool { return !e.IsIdleWatch() }) {
+		what = "the idle watches"
+	}
+	fmt.Fprintf(out, "To accept %s, add these lines to %s:\n", what, where)
 	for _, e := range entries {
 		fmt.Fprintf(out, "  %s\n", e)
 	}
