@@ -22,8 +22,9 @@ import (
 // single fault of any kind, chosen by the weights in package faultkind. Step lengths are drawn around the timeouts that matter to a
 // manager, such as the election timeout, the keepalive interval and the lease TTL; see lengthOf in drawer.go.
 //
-// If the clusters must keep their quorum, a step that could break it is not added; see draw_quorum.go. Draw predicts nothing else. If a
-// step turns out to be impossible, for example because its member is down, the run leaves it out.
+// If the clusters must keep their quorum, a step that could break it is not added; see draw_quorum.go. Nor is a step that could leave the
+// manager only with members that withhold events; see draw_withheld.go. Draw predicts nothing else. If a step turns out to be impossible,
+// for example because its member is down, the run leaves it out.
 //
 // Every fifth storm begins with a stale member in one of several clusters; see draw_several.go. Every tenth begins with a reload that
 // changes two clusters at once, and any 250 consecutive seeds cover every pair of changes; see draw_reloads.go.

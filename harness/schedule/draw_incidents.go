@@ -113,8 +113,7 @@ func hungLeader(d *drawer, cluster string) {
 // faultOnAllMembers adds the same fault on every member at once, usually with a compaction or another fault meanwhile.
 func faultOnAllMembers(d *drawer, cluster string) {
 	name := pick(d, []string{
-		"Reset", "Reset", "Reset", "Blackhole", "Blackhole", "Refuse", "HalfOpen", "DropWatchCreate", "Freeze",
-		"DropProgress", "WithholdEvents",
+		"Reset", "Reset", "Reset", "Blackhole", "Blackhole", "Refuse", "HalfOpen", "DropWatchCreate", "Freeze", "DropProgress",
 	})
 	length := d.length()
 	for i := range d.size(cluster) {

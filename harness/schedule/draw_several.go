@@ -61,6 +61,9 @@ func (d *drawer) drawStaleAmongSeveral() {
 
 	// Most of these faults leave the member connected and responsive, so the manager must detect the staleness itself.
 	name := pick(d, []string{"HangDisk", "HangDisk", "HangDisk", "HangDisk", "WithholdEvents", "WithholdEvents", "Freeze", "Isolate"})
+	if !d.space.hasFault(name) {
+		name = "HangDisk"
+	}
 	d.inject(d.at, length, name, cluster, harness.RoleWatched)
 	d.at += length + d.lengthOf(spanRecovery)
 }

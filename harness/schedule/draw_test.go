@@ -256,3 +256,26 @@ func TestDrawsOnlySupportedCredentials(t *testing.T) {
 		require.Equal(t, !space.NoPasswords, hasAuth)
 	}
 }
+
+func TestWithheldEventsLeaveAnotherMember(t *testing.T) {
+	const withhold = "5s for 20s WithholdEvents(alpha/watched); "
+	for text, want := range map[string]bool{
+		"cluster alpha 3; " + withhold:                                                                  true,
+		"cluster alpha 1; " + withhold:                                                                  false,
+		"cluster alpha 1; 5s for 20s SilenceWatch(alpha/m1)":                                            false,
+		"cluster alpha 3; " + withhold + "10s for 5s SilenceWatch(alpha/m2)":                            false,
+		"cluster alpha 3; " + withhold + "30s for 5s SilenceWatch(alpha/m2)":                            true,
+		"cluster alpha 3; " + withhold + "10s for 5s Refuse(alpha/m2)":                                  true,
+		"cluster alpha 3; " + withhold + "10s for 5s Refuse(alpha/m2); 10s for 5s Kill(alpha/follower)": false,
+		"cluster alpha 3; 1s RemoveMember(alpha/m3); " + withhold + "10s for 5s Refuse(alpha/m2)":       false,
+		"cluster alpha 3; cluster beta 1; " + withhold + "10s for 5s Kill(beta/m1)":                     true,
+	} {
+		s, err := Parse(text)
+		require.NoError(t, err)
+		require.Equal(t, want, leavesAnotherMember(s), text)
+	}
+
+	for _, s := range drawSchedules(300) {
+		require.True(t, leavesAnotherMember(s), s.String())
+	}
+}

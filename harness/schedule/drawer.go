@@ -150,7 +150,7 @@ func (d *drawer) add(at, length time.Duration, action Action) bool {
 	}
 	next := d.s
 	next.Steps = sortSteps(append(slices.Clone(d.s.Steps), Step{At: at, For: length, Action: action}))
-	if d.keepQuorum && !keepsQuorum(next) || next.Check() != nil {
+	if d.keepQuorum && !keepsQuorum(next) || !leavesAnotherMember(next) || next.Check() != nil {
 		return false
 	}
 	d.s = next

@@ -57,6 +57,8 @@ const (
 	Setting
 	// Reload means that the fault changes the credentials, and lasts until a reload gives the new ones to the manager.
 	Reload
+	// Withholds means that a member holds back watch events and otherwise looks healthy, so that no single watch can notice the fault.
+	Withholds
 )
 
 // Is reports whether the kind has a trait.
@@ -165,12 +167,12 @@ var All = []Kind{
 	{Name: "RestoreMember", Arguments: "MEMBER", Traits: Once | Rebuilds, Weight: 2, QuorumLoss: OneMember},
 	{Name: "RollingRestart", Arguments: "CLUSTER", Traits: Once | Restarts, Weight: 2, QuorumLoss: OneMember},
 	{Name: "RotateCertificates", Arguments: "CLUSTER", Traits: Once | TLS | Reload, Weight: 2},
-	{Name: "SilenceWatch", Arguments: "MEMBER", Traits: Watches | Local, Word: "withholding events of one watch", Weight: 3},
+	{Name: "SilenceWatch", Arguments: "MEMBER", Traits: Watches | Local | Withholds, Word: "withholding events of one watch", Weight: 3},
 	{Name: "SlowApply", Arguments: "MEMBER DELAY", Word: "slow", Weight: 4},
 	{Name: "SlowDisk", Arguments: "MEMBER DELAY", Word: "slow", Weight: 5, QuorumLoss: OneMember},
 	{Name: "SlowLink", Arguments: "MEMBER DELAY JITTER", Word: "slow", Weight: 4, QuorumLoss: OneMember},
 	{Name: "StallRead", Arguments: "CLUSTER MANAGER READ", Traits: Once},
 	{Name: "Upgrade", Arguments: "CLUSTER VERSION", Traits: Once | Restarts},
 	{Name: "WipeAndRejoin", Arguments: "MEMBER", Traits: Once | Rebuilds, Weight: 2, QuorumLoss: OneMember},
-	{Name: "WithholdEvents", Arguments: "MEMBER", Traits: Watches | Local, Word: "withholding events", Weight: 6},
+	{Name: "WithholdEvents", Arguments: "MEMBER", Traits: Watches | Local | Withholds, Word: "withholding events", Weight: 6},
 }
