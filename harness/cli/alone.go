@@ -15,17 +15,6 @@ import (
 // One step of a schedule can hide a client's failure under another. So try and soak may rerun the parts of a schedule that has not failed,
 // such as each fault alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
 
-// failsAlone returns the first of a schedule's [schedule.Schedule.Parts] that has a new failure, and its result. If there is none, the
-// result is nil. execute must mark the failures that are known, or that the baseline has too.
-func failsAlone(s schedule.Schedule, execute func(schedule.Schedule) *harness.Result) (schedule.Schedule, *harness.Result) {
-	for _, alone := range s.Parts() {
-		if r := execute(alone); r.Outcome == record.Failed && !r.Known {
-			return alone, r
-		}
-	}
-	return s, nil
-}
-
 // markAlone adds to the result of a rerun which schedule has failed, so that the output shows it and the command that repeats it.
 func markAlone(r *harness.Result, alone schedule.Schedule) {
 	r.Schedule = alone.Line()
@@ -56,20 +45,23 @@ func (b *batchRunner) rerunAlone(
 	}
 
 	whole, _ := schedule.Parse(one.Scenario.Schedule) // cannot fail, since the schedule has just been run
-	alone, failed := failsAlone(whole, func(alone schedule.Schedule) *harness.Result {
-		one.Scenario = scheduleRef(alone)
+	for _, part := range whole.Parts() {
+		one.Scenario = scheduleRef(part)
 		result := execute(one.Spec)
 		result.Scenario = one.scenario()
 		b.markKnown(result)
-		if result.Outcome == record.Failed {
-			b.compare(ctx, one, result, execute)
+		if result.Outcome != record.Failed {
+			continue
 		}
-		return result
-	})
-	if failed != nil {
-		markAlone(failed, alone)
-	} else if ctx.Err() != nil {
+
+		b.compare(ctx, one, result, execute)
+		if result.Outcome == record.Failed && !result.Known {
+			markAlone(result, part)
+			return result
+		}
+	}
+	if ctx.Err() != nil {
 		return harness.NotJudged(*r, runner.ErrInterrupted)
 	}
-	return failed
+	return nil
 }

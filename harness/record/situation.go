@@ -19,6 +19,27 @@ func (r *Record) LeaderAt(cluster string, at time.Duration) string {
 	return leader
 }
 
+// RoleBefore returns the role that a member had just before a fault began, such as "the watched leader". The fault itself may change it.
+func (r *Record) RoleBefore(f Fault, member string) string {
+	cluster, at := f.Scope.Cluster, f.From-1
+	watched := slices.Contains(r.WatchedAt(cluster, at), member)
+	leader := r.LeaderAt(cluster, at)
+	c, _ := r.Cluster(cluster)
+	switch {
+	case len(c.Members) == 1:
+		return "the only member"
+	case watched && leader == member:
+		return "the watched leader"
+	case watched:
+		return "the watched member"
+	case leader == member:
+		return "the leader"
+	case leader == "":
+		return "a member"
+	}
+	return "a follower"
+}
+
 // WatchesAt returns the manager's watches on a cluster that were open at an instant.
 func (r *Record) WatchesAt(cluster string, at time.Duration) []Watch {
 	var open []Watch

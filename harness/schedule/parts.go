@@ -1,6 +1,9 @@
 package schedule
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Parts returns the shorter schedules with which a run that has not failed is repeated, because one step can hide a bug that another step
 // shows. They are the [Schedule.FaultsAlone], and then the schedule without its faults, without its [Rival], and without both. A part that
@@ -33,5 +36,24 @@ func (s Schedule) without(matches func(Step) bool) Schedule {
 	s.About = nil
 	s.Until = s.End()
 	s.Steps = slices.DeleteFunc(slices.Clone(s.Steps), matches)
+	return s
+}
+
+// longestPause is the longest period without an active step that [Schedule.WithShortPauses] keeps. It is enough for a manager to finish
+// its start.
+const longestPause = 12 * time.Second
+
+// WithShortPauses returns the schedule with every period shortened in which no step is active. A part of a drawn schedule has minutes of
+// such periods, where the other steps were. Every step that can be undone must have a length, as it has in a drawn schedule.
+func (s Schedule) WithShortPauses() Schedule {
+	end := s.End()
+	s.Steps = slices.Clone(s.Steps)
+	var activeUntil, removed time.Duration
+	for i, step := range s.Steps {
+		removed += max(0, step.At-activeUntil-longestPause)
+		activeUntil = max(activeUntil, step.At+step.For)
+		s.Steps[i].At -= removed
+	}
+	s.Until = min(end, activeUntil+longestPause) - removed
 	return s
 }
