@@ -84,7 +84,11 @@ func casePanel(title string, list []*bench.Series, slow tail) panel {
 	for i, s := range list {
 		sum := s.Summary()
 		y := float64(i)
-		p.rows = append(p.rows, row{s.Manager, describeRecoveries(sum, slow)})
+		figures := describeRecoveries(sum, slow)
+		if sum.Broken > 0 {
+			figures += fmt.Sprintf(", %d left out", sum.Broken)
+		}
+		p.rows = append(p.rows, row{s.Manager, figures})
 
 		for j, took := range sum.Took[:len(sum.Took)-sum.Never] {
 			_, part := math.Modf(float64(j) * math.Phi) // spreads the points over the height of the row
@@ -120,6 +124,8 @@ func describeRecoveries(sum bench.Summary, slow tail) string {
 	worst, _ := sum.MeasuredStale.Quantile(1)
 
 	switch {
+	case half == bench.Never && worst == bench.Never: // an old baseline has not recorded the staleness
+		return never
 	case half == bench.Never && sum.StaleShare < 0:
 		return fmt.Sprintf("%s, stale up to %s", never, inSeconds(worst))
 	case half == bench.Never:

@@ -70,6 +70,18 @@ func TestRowWithoutRecoveryShowsStaleness(t *testing.T) {
 	require.Contains(t, svg.String(), ">never in 1 of 1 runs, stale 33% of the time, up to 10.0 s</text>")
 }
 
+func TestRowCountsRunsThatWereLeftOut(t *testing.T) {
+	s := &bench.Series{Measured: []bench.Measurement{{Took: time.Second, Bound: 13 * time.Second}, {Failure: "panic"}}}
+	var svg strings.Builder
+	require.NoError(t, Recoveries(&svg, "svg", []*bench.Series{s}))
+	require.Contains(t, svg.String(), ">median 1.00 s, max 1.00 s, bound 13.00 s, 1 left out</text>")
+}
+
+func TestRowOmitsUnknownStaleness(t *testing.T) {
+	s := &bench.Series{Measured: []bench.Measurement{{Took: -1, Stale: bench.Never}}}
+	require.Equal(t, "never in 1 of 1 runs", describeRecoveries(s.Summary(), tail{}))
+}
+
 func TestLongOutageRowOmitsStaleShare(t *testing.T) {
 	s := &bench.Series{Case: bench.Case{Name: "long-outage", Fault: "Reset(alpha/leader)"}, Measured: []bench.Measurement{
 		{Took: -1, Bound: 13 * time.Second, Stale: 10 * time.Second, Length: 3 * time.Minute, Stalled: time.Minute},
