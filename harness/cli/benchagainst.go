@@ -1,18 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/gate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // openBenchBaseline returns the build that --against names, or nil without that flag.
@@ -38,18 +38,17 @@ func (b *benchmark) withBaseline(ctx context.Context, baseline *gate.Build, list
 		}
 
 		fmt.Fprintf(progress, "measuring the baseline: %s\n", s.title())
-		seeds := []string{"--seed", strconv.FormatUint(b.seed, 10), "--runs", strconv.Itoa(s.runs)}
+		seeds := []string{"--seed", strconv.FormatUint(b.seed, 10), "--runs", strconv.Itoa(len(s.Measured))}
 		one := b.runForSeed(i, s, b.seed)
 		measured, err := baseline.Measure(ctx, slices.Concat(s.words(), seeds, baselineFlags(one.Spec)))
 		if err != nil {
 			return append(both, list[i:]...), incompleteError{fmt.Errorf("--against %s: %s: %w", b.against, s.title(), err)}
 		}
 
-		old := &series{Series: s.Series, engine: s.engine}
+		old := &series{Series: measured, engine: s.engine}
 		old.Manager += "@" + filepath.Base(baseline.Name)
-		old.Measured = measured
-		if never := slices.IndexFunc(measured, func(m bench.Measurement) bool { return m.Problem != "" }); never >= 0 {
-			old.problem = measured[never].Problem
+		for _, m := range old.Measured {
+			old.problem = cmp.Or(old.problem, m.Problem)
 		}
 		s.baseline = old
 		both = append(both, old, s)
@@ -57,24 +56,24 @@ func (b *benchmark) withBaseline(ctx context.Context, baseline *gate.Build, list
 	return both, nil
 }
 
-// change returns how the median of a series differs from that of its baseline, or "-" if one of them has none.
-func (s *series) change() string {
-	if s.baseline == nil {
-		return "-"
+// reportBaselineFailures prints why runs of a series' baseline were left out: the first run that failed, and the first that was not judged.
+// That is an error only if no run is left to compare with, because a change is not to blame for the failures of the old code.
+func (s *series) reportBaselineFailures(out io.Writer) error {
+	old := s.baseline
+	if old == nil {
+		return nil
 	}
-	before, hadMedian := s.baseline.Summary().Took.Quantile(0.5)
-	after, hasMedian := s.Summary().Took.Quantile(0.5)
-	switch {
-	case !hadMedian || !hasMedian:
-		return "-"
-	case before == bench.Never && after == bench.Never:
-		return "still never"
-	case before == bench.Never:
-		return "recovers now"
-	case after == bench.Never:
-		return "never now"
-	case after < before:
-		return "-" + record.Stamp(before-after)
+
+	reported := map[bool]bool{}
+	for _, m := range old.Measured {
+		if m.Failure != "" && !reported[m.NotJudged] {
+			reported[m.NotJudged] = true
+			first, _, _ := strings.Cut(m.Failure, "\n")
+			fmt.Fprintf(out, "%s (the baseline), seed %d: %s\n", old.title(), m.Seed, first)
+		}
 	}
-	return "+" + record.Stamp(after-before)
+	if len(old.Summary().Took) == 0 {
+		return incompleteError{fmt.Errorf("%s: nothing was compared, because no run of the baseline gave a measurement", s.title())}
+	}
+	return nil
 }

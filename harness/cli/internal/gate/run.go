@@ -97,11 +97,11 @@ func (b *Build) lacks(spec runner.Spec) string {
 	return ""
 }
 
-// Measure runs the baseline's command bench with arguments that select one series, and returns the measurements.
-func (b *Build) Measure(ctx context.Context, args []string) ([]bench.Measurement, error) {
+// Measure runs the baseline's command bench with arguments that select one series, and returns that series.
+func (b *Build) Measure(ctx context.Context, args []string) (bench.Series, error) {
 	series, err := ask[bench.Series](ctx, b.Path, "", args...)
 	if err != nil {
-		return nil, err
+		return bench.Series{}, err
 	}
-	return series[0].Measured, nil
+	return series[0], nil
 }
