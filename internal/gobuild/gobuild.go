@@ -17,9 +17,11 @@ import (
 
 // SplitGenproto is a version of the module Genproto from after some of its packages became separate modules. Early releases of etcd 3.5
 // require an older version, which would make imports of those packages ambiguous in a workspace with Stormwatch.
+//
+// It must not be newer than the version that Stormwatch's own dependencies require, or every workspace would needlessly replace that one.
 const (
 	Genproto      = "google.golang.org/genproto"
-	SplitGenproto = "v0.0.0-20230822172742-b8732ec3820d"
+	SplitGenproto = "v0.0.0-20230530153820-e85fd2cbaebc"
 )
 
 // ErrNoGo is returned where there is no go command.

@@ -226,6 +226,15 @@ func TestWorkspaceNamesTheVersionsThatItRaises(t *testing.T) {
 	}
 }
 
+// Stormwatch's own dependencies bring genproto into every workspace. If that version counted as too old, every user would get a needless
+// replace line, and a note about ambiguous imports.
+func TestOwnGenprotoNeedsNoReplacement(t *testing.T) {
+	selected := selectVersions(t.Context(), gobuild.Command{Env: []string{"GOWORK=off"}})
+	own := selected[splitGenproto.Path].Version
+	require.NotEmpty(t, own)
+	require.False(t, isOlder(own, splitGenproto.Version), own)
+}
+
 func TestWorkspaceKeepsTheSettingsOfGoWork(t *testing.T) {
 	dir := writeFiles(t, map[string]string{
 		"go.mod":  "module example.com/shop\ngo 1.21\n",
