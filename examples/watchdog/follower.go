@@ -105,7 +105,16 @@ func (f *Follower) followUntilMove(ctx context.Context, idle *time.Timer) error 
 
 // readAndWatch reads the keys unless they were read before a move, and then watches them.
 func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
+	ctx = clientv3.WithRequireLeader(ctx)
+	watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(member), f.Client)
+	defer watcher.Close()
+
 	if f.revision.Load() == 0 {
+		// This opens the watch's stream, for which clientv3 logs in. The read needs that new token, because a cluster that was restored
+		// from a backup lets a request with an older token hang.
+		if err := watcher.RequestProgress(ctx); err != nil {
+			return err
+		}
 		kv := clientv3.NewKVFromKVClient(pb.NewKVClient(member), f.Client)
 		list, err := kv.Get(ctx, f.Prefix, clientv3.WithPrefix())
 		if err != nil {
@@ -116,16 +125,14 @@ func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, id
 		idle.Reset(idleTimeout)
 		f.revision.Store(list.Header.Revision)
 	}
-	return f.watch(ctx, member, idle)
+	return f.watch(ctx, watcher, idle)
 }
 
 // watch delivers the changes after f.revision, until the watch fails or ctx ends. Each response resets the idle timer.
-func (f *Follower) watch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
-	watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(member), f.Client)
-	defer watcher.Close()
+func (f *Follower) watch(ctx context.Context, watcher clientv3.Watcher, idle *time.Timer) error {
 	var progress sync.WaitGroup
 	defer progress.Wait()
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	// etcd answers no progress request for a watch of a future revision, so on a quiet cluster the idle timer would fire. The watch

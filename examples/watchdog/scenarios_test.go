@@ -65,6 +65,35 @@ func TestShortHangOnQuietClusterIsHarmless(t *testing.T) {
 	require.Empty(t, duringHang, "the watch has moved")
 }
 
+// The first reset makes the client log in again. That token names a raft index that the restored cluster reaches only much later. The
+// second reset outlasts the idle timeout, so the client's first request after the restore is a read.
+func TestRestoreWithPasswordIsSurvived(t *testing.T) {
+	restore, err := schedule.Parse(`
+		cluster alpha 1 auth
+		5s Backup(alpha)
+		60s for 1s Reset(alpha/m1)
+		70s for 20s Reset(alpha/m1)
+		85s Restore(alpha)`)
+	require.NoError(t, err)
+	_, watchdog := runBoth(t, restore.Scenario("restore"))
+	require.Equal(t, record.Passed, watchdog.Outcome, watchdog)
+}
+
+func TestStalledReadAfterDeadConnectionIsLate(t *testing.T) {
+	stall, err := schedule.Parse("cluster alpha 1; 5s HalfOpen(alpha/m1); 8s Compact(alpha); 8s StallRead(alpha, 1, Range); until 40s")
+	require.NoError(t, err)
+	plain, watchdog := runBoth(t, stall.Scenario("stalled-read"))
+	require.Equal(t, record.Failed, plain.Outcome, plain)
+	require.Equal(t, record.Failed, watchdog.Outcome, "update README.md")
+
+	declared := candidate("watchdog", runWatchdog)
+	timing := declared.Timing(harness.ManagerTiming{})
+	timing.RequestTimeout = idleTimeout
+	declared.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return timing }
+	result := execute(t, stall.Scenario("stalled-read"), declared)
+	require.Equal(t, record.Passed, result.Outcome, result)
+}
+
 func TestLongDelayPreventsMove(t *testing.T) {
 	hang, err := schedule.Parse(`
 		cluster alpha 3
