@@ -27,7 +27,7 @@ func (s *clientSoak) failingPart(
 			continue
 		}
 
-		part = part.WithShortPauses()
+		part = part.Trimmed()
 		r := s.execute(ctx, seed, part)
 		if r.Outcome == record.Failed {
 			s.compare(ctx, seed, part, r)

@@ -39,21 +39,20 @@ func (s Schedule) without(matches func(Step) bool) Schedule {
 	return s
 }
 
-// longestPause is the longest period without an active step that [Schedule.WithShortPauses] keeps. It is enough for a manager to finish
-// its start.
-const longestPause = 12 * time.Second
+// trimMargin is the time that [Schedule.Trimmed] keeps before the first step and after the last. It is enough for a manager to finish its
+// start.
+const trimMargin = 12 * time.Second
 
-// WithShortPauses returns the schedule with every period shortened in which no step is active. A part of a drawn schedule has minutes of
-// such periods, where the other steps were. Every step that can be undone must have a length, as it has in a drawn schedule.
-func (s Schedule) WithShortPauses() Schedule {
-	end := s.End()
+// Trimmed returns one of the [Schedule.Parts] of a drawn schedule, without the long pauses before its first step and after its last.
+// Those pauses, where the other steps were, often last for minutes.
+func (s Schedule) Trimmed() Schedule {
+	removed := max(0, s.Steps[0].At-trimMargin)
 	s.Steps = slices.Clone(s.Steps)
-	var activeUntil, removed time.Duration
-	for i, step := range s.Steps {
-		removed += max(0, step.At-activeUntil-longestPause)
-		activeUntil = max(activeUntil, step.At+step.For)
+	for i := range s.Steps {
 		s.Steps[i].At -= removed
 	}
-	s.Until = min(end, activeUntil+longestPause) - removed
+
+	lastEnd := Schedule{Steps: s.Steps}.End()
+	s.Until = min(s.Until-removed, lastEnd+trimMargin)
 	return s
 }

@@ -47,13 +47,12 @@ func TestPartsLeaveOutTheFaultsAndTheRival(t *testing.T) {
 	}
 }
 
-func TestWithShortPausesKeepsStepsAndOverlaps(t *testing.T) {
+func TestTrimmedKeepsTheTimesBetweenSteps(t *testing.T) {
 	for text, want := range map[string]string{
-		"100s for 20s HangDisk(alpha/m1); until 4m": "12s for 20s HangDisk(alpha/m1); until 44s",
-		"5s for 20s HangDisk(alpha/m1); until 30s":  "5s for 20s HangDisk(alpha/m1); until 30s",
-		"1m Backup(alpha); 2m Restore(alpha)":       "12s Backup(alpha); 24s Restore(alpha); until 24s",
-		"1m for 1m Rival(); 100s for 5s Kill(alpha/m1); 3m Close()": "12s for 1m Rival(); 52s for 5s Kill(alpha/m1); 84s Close(); " +
-			"until 84s",
+		"100s for 20s HangDisk(alpha/m1); until 4m":               "12s for 20s HangDisk(alpha/m1); until 44s",
+		"5s for 20s HangDisk(alpha/m1); until 30s":                "5s for 20s HangDisk(alpha/m1); until 30s",
+		"1m Backup(alpha); 2m Restore(alpha); until 2m":           "12s Backup(alpha); 72s Restore(alpha); until 72s",
+		"1m for 1m Rival(); 100s for 5s Kill(alpha/m1); until 4m": "12s for 1m Rival(); 52s for 5s Kill(alpha/m1); until 84s",
 	} {
 		s, err := schedule.Parse("cluster alpha 3; watch alpha/m1; " + text)
 		require.NoError(t, err)
@@ -61,7 +60,7 @@ func TestWithShortPausesKeepsStepsAndOverlaps(t *testing.T) {
 		require.NoError(t, err)
 
 		before := s.String()
-		require.Equal(t, short.String(), s.WithShortPauses().String())
+		require.Equal(t, short.String(), s.Trimmed().String())
 		require.Equal(t, before, s.String(), "the original has changed")
 	}
 }
