@@ -51,7 +51,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		})
 		return len(b), nil
 	}
-	return c.write(write.Wait(c.done), b)
+	return c.write(write.Outcome(), b)
 }
 
 // write sends b, unless the failpoints have decided otherwise.

@@ -114,17 +114,24 @@ func (o *Operation) rejection() ruling {
 // Waits reports whether a failpoint delays or hangs the operation.
 func (o *Operation) Waits() bool { return o != nil && o.left() > 0 }
 
-// Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass]. The operation may have been in a queue
-// since it arrived, so Wait first lets any new terms decide.
+// Outcome returns what the failpoints have decided for an operation that does not wait. Unlike [Operation.Wait], it never blocks.
+func (o *Operation) Outcome() Kind { return o.rejection().Kind }
+
+// Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass].
+//
+// The operation may have been in a queue since it arrived, so Wait first lets any new terms decide. It omits that step if no time has
+// passed. In virtual time, the result would otherwise depend on which goroutine runs first within one instant.
 func (o *Operation) Wait(done <-chan struct{}) Kind {
-	if o == nil || len(o.rulings) == 0 {
+	if o == nil {
 		return Pass
 	}
-	o.update()
+	if time.Since(o.arrived) > 0 {
+		o.update()
+	}
 	if o.Waits() && o.hold(done) != nil {
 		return Abandoned
 	}
-	return o.rejection().Kind
+	return o.Outcome()
 }
 
 // hold blocks until no failpoint delays or hangs the operation. It returns [io.ErrClosedPipe] if done is closed first.

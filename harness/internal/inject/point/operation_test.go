@@ -178,10 +178,20 @@ func TestFlowResumesUnderADelay(t *testing.T) {
 
 func TestQueuedOperationMeetsLaterTerms(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
+		untouched := b.Arrive(time.Now(), p)
 		enable(t, b, p, `return("1s")`)
-		queued := b.Arrive(time.Now(), p)
+		delayed := b.Arrive(time.Now(), p)
 		time.Sleep(time.Minute)
 		enable(t, b, p, `return("drop")`)
-		require.Equal(t, Drop, queued.Wait(nil))
+		require.Equal(t, Drop, delayed.Wait(nil))
+		require.Equal(t, Drop, untouched.Wait(nil))
+	})
+}
+
+func TestOperationPrecedesTermsOfTheSameInstant(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Board, p Path) {
+		earlier := b.Arrive(time.Now(), p)
+		enable(t, b, p, `return("drop")`)
+		require.Equal(t, Pass, earlier.Wait(nil))
 	})
 }

@@ -190,7 +190,7 @@ func (w *watchStream) sendEvents(r *pb.WatchResponse) error {
 		queue.Add(w.done, events, func(k point.Kind) bool { return w.sendIfPassed(k, r) == nil })
 		return nil
 	}
-	return w.sendIfPassed(events.Wait(w.done), r)
+	return w.sendIfPassed(events.Outcome(), r)
 }
 
 // sendProgress passes a progress response through its failpoint.
@@ -201,7 +201,7 @@ func (w *watchStream) sendProgress(r *pb.WatchResponse) error {
 	w.member.recordMessage(w.Context(), point.ProgressResponse)
 	progress := w.member.arrive(point.ProgressResponse)
 	if !w.progress.Holds(progress) {
-		return w.sendIfPassed(progress.Wait(w.done), r)
+		return w.sendIfPassed(progress.Outcome(), r)
 	}
 
 	createdBefore := w.created.Load()
