@@ -77,7 +77,8 @@ const (
 	ProgressRequest Name = "progress-request"
 	// ProgressResponse is evaluated for each progress response, before the client receives it. Events do not wait behind it.
 	ProgressResponse Name = "progress-response"
-	// WatchEvent is evaluated for each watch response with events, before the client receives it.
+	// WatchEvent is evaluated for each watch response with events, before the client receives it. If the watch is cancelled, its held
+	// events are lost.
 	WatchEvent Name = "watch-event"
 	// WatchCreate is evaluated for each request to create a watch, before the member receives it. Later requests on the stream wait behind
 	// it.

@@ -78,7 +78,7 @@ func (m Member) interceptStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 		done:         make(chan struct{}),
 		sendLock:     make(chan struct{}, 1),
 		open:         map[int64]servedWatch{},
-		events:       map[int64]*point.Queue{},
+		events:       map[int64]*heldEvents{},
 		newest:       map[int64]int64{},
 	}
 	w.requests = inbox{stream: ss, arrive: w.arrive}
@@ -105,7 +105,14 @@ type watchStream struct {
 	mu      sync.Mutex
 	pending []*pb.WatchCreateRequest // the create requests without a response yet, in order
 	open    map[int64]servedWatch
-	events  map[int64]*point.Queue // the responses with events that wait at a failpoint, by watch ID
+	events  map[int64]*heldEvents // by watch ID
+}
+
+// heldEvents are the responses with events that wait at a failpoint, for one watch.
+type heldEvents struct {
+	point.Queue
+	// done is closed when the watch ends.
+	done chan struct{}
 }
 
 // allWatches is the watch ID of the response to a progress request, which applies to all watches of the stream.
@@ -166,7 +173,11 @@ func (w *watchStream) RecvMsg(m any) error {
 func (w *watchStream) SendMsg(m any) error {
 	response := m.(*pb.WatchResponse)
 	switch {
-	case response.GetCreated() || response.GetCanceled():
+	case response.GetCreated():
+		w.recordOpenClose(response)
+		return w.send(response)
+	case response.GetCanceled():
+		w.discardEvents(response.GetWatchId())
 		w.recordOpenClose(response)
 		return w.send(response)
 	case len(response.GetEvents()) == 0:
@@ -180,17 +191,32 @@ func (w *watchStream) sendEvents(r *pb.WatchResponse) error {
 	id := r.GetWatchId()
 	w.mu.Lock()
 	if w.events[id] == nil {
-		w.events[id] = new(point.Queue)
+		w.events[id] = &heldEvents{done: make(chan struct{})}
 	}
 	queue, key := w.events[id], w.open[id].key
 	w.mu.Unlock()
 
 	events := w.member.Board.Arrive(time.Now(), w.member.path(point.WatchEvent), w.member.path(point.WatchEvent.OfKey(key)))
 	if queue.Holds(events) {
-		queue.Add(w.done, events, func(k point.Kind) bool { return w.sendIfPassed(k, r) == nil })
+		queue.Add(queue.done, events, func(k point.Kind) bool { return w.sendIfPassed(k, r) == nil })
 		return nil
 	}
 	return w.sendIfPassed(events.Outcome(), r)
+}
+
+// discardEvents discards the held events of a watch that ends, and blocks until none of them can be sent any more.
+//
+// etcd sends no event on a watch that it has cancelled, and a watch that is behind never gets the events that it lacks. If the events
+// stayed in their queue, they would reach or hold up a later watch with the same ID.
+func (w *watchStream) discardEvents(id int64) {
+	w.mu.Lock()
+	queue := w.events[id]
+	delete(w.events, id)
+	w.mu.Unlock()
+	if queue != nil {
+		close(queue.done)
+		queue.Wait()
+	}
 }
 
 // sendProgress passes a progress response through its failpoint.
@@ -290,10 +316,10 @@ func (w *watchStream) close() {
 	close(w.done)
 	w.progress.Wait()
 	w.mu.Lock()
-	queues := slices.Collect(maps.Values(w.events))
+	ids := slices.Collect(maps.Keys(w.events))
 	w.mu.Unlock()
-	for _, queue := range queues {
-		queue.Wait()
+	for _, id := range ids {
+		w.discardEvents(id)
 	}
 
 	w.mu.Lock()
