@@ -30,8 +30,8 @@
 //     operation arrived, or if it is active after the wait. If one fault drops a request's response and another fault fails the request,
 //     the request fails.
 //
-// If the client gives up while a failpoint holds its request, etcd never carries that request out. A fault such as LoseResponse can hit a
-// request only after the failpoints have let it through. A read is the exception, because request/N/KIND holds its response.
+// A fault such as LoseResponse can hit a request only after the failpoints have let it through. A read is the exception, because
+// request/N/KIND holds its response.
 //
 // A fault can also keep an operation from reaching a later failpoint. For example, FailRequest does not see a request that Blackhole holds
 // back.
@@ -40,6 +40,14 @@
 // failpoint. However, a count such as 2* starts again when the fault begins, and again when it ends. If you call failpoint.Enable or
 // failpoint.Disable during a fault, your call overrides the fault at that failpoint. If a process executes several runs in parallel,
 // failpoint.Enable affects only the first run.
+//
+// # Abandoned requests
+//
+// Some failpoints hold whole requests before the member receives them: unary/METHOD, request/N/KIND, watch-create, progress-request and
+// lease-keepalive. If the client ends the call or the stream meanwhile, etcd does not carry the held request out.
+//
+// The other failpoints know nothing about calls, so etcd may carry out a request after its client has given up. For example, client-read
+// holds bytes as a slow network does, and the client's cancellation arrives behind its request.
 package point
 
 import (
