@@ -102,6 +102,36 @@ func TestOnlyConfiguredNameMovesViewAndClient(t *testing.T) {
 	})
 }
 
+// The name has moved, but the member that it led to is down. That looks like a member which has come back empty on another machine, so the
+// manager must stay with blue until it finds that member again.
+func TestMovedNameWaitsForItsFormerMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		blue, green := testcluster.StartFake(t, 3), testcluster.StartFake(t, 1)
+		green.ClusterID = 2
+		blue.Put(key, "blue")
+		green.Put(key, "green")
+		var named atomic.Pointer[testcluster.Fake]
+		named.Store(blue)
+		s := start(t, dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
+			if address == "service" {
+				return named.Load().Dial(ctx, "m0")
+			}
+			return blue.Dial(ctx, address)
+		}, "service"))
+		time.Sleep(10 * time.Second)
+
+		named.Store(green)
+		blue.Members[0].Refuse.Store(true)
+		blue.Members[0].Cut()
+		time.Sleep(time.Minute)
+		s.requireValue("blue")
+
+		blue.Members[0].Refuse.Store(false)
+		time.Sleep(10 * time.Second)
+		s.requireValue("green")
+	})
+}
+
 func TestReloadMakesRestoredMemberMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)

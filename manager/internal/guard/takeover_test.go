@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,6 +30,9 @@ type takeover struct {
 	taken       atomic.Int64
 }
 
+// aliasSuffix turns a member's address into another name for the same member, which the member list does not have.
+const aliasSuffix = ".alias"
+
 // startTakeover opens a client with the given endpoints, or else with those of all members.
 func startTakeover(t *testing.T, betaID uint64, password string, endpoints ...string) *takeover {
 	c := &takeover{alpha: testcluster.StartFake(t, 3), beta: testcluster.StartFake(t, 3)}
@@ -37,6 +41,7 @@ func startTakeover(t *testing.T, betaID uint64, password string, endpoints ...st
 	c.beta.Put(ownerKey, "beta")
 
 	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		address = strings.TrimSuffix(address, aliasSuffix)
 		for _, m := range c.beta.Members[:c.taken.Load()] {
 			if m.Name == address {
 				return c.beta.Dial(ctx, address)
@@ -171,10 +176,19 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 // counts the votes every 3 s.
 const untilOutvoted = 33*time.Second + time.Millisecond
 
+// runWithEachName runs body in virtual time with two endpoints of the member m0: the one that it advertises, and an alias.
+func runWithEachName(t *testing.T, body func(t *testing.T, endpoint string)) {
+	for _, name := range []string{"m0", "m0" + aliasSuffix} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { body(t, "http://"+name) })
+		})
+	}
+}
+
 // The only configured member loses its data, and comes back as a cluster of its own. A plain watch would keep its keys.
 func TestOnlyConfiguredMemberDoesNotOutvoteItsCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startTakeover(t, 2, "", "http://m0")
+	runWithEachName(t, func(t *testing.T, endpoint string) {
+		c := startTakeover(t, 2, "", endpoint)
 		w := c.WatchChanges(servicePrefix, nil)
 		time.Sleep(5 * time.Second)
 
@@ -218,8 +232,8 @@ func TestOutageGivesOnlyConfiguredMemberNoMajority(t *testing.T) {
 	for name, outage := range outages {
 		for _, isWatching := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/watching=%t", name, isWatching), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					c := startTakeover(t, 2, "", "http://m0")
+				runWithEachName(t, func(t *testing.T, endpoint string) {
+					c := startTakeover(t, 2, "", endpoint)
 					if isWatching {
 						c.WatchChanges(servicePrefix, nil)
 					}
@@ -240,8 +254,8 @@ func TestOutageGivesOnlyConfiguredMemberNoMajority(t *testing.T) {
 }
 
 func TestOnlyConfiguredMemberIsFollowedAtOnceIfAllMembersAreReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startTakeover(t, 2, "", "http://m0")
+	runWithEachName(t, func(t *testing.T, endpoint string) {
+		c := startTakeover(t, 2, "", endpoint)
 		w := c.WatchChanges(servicePrefix, nil)
 		time.Sleep(5 * time.Second)
 

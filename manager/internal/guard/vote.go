@@ -87,29 +87,39 @@ func (p *pool) countVotes(h *history, refused *member) {
 	}
 }
 
-// survivesWithout reports whether the voters are addresses of the current cluster's own members, and that cluster may still work through a
-// discovered member. That is so if the only configured member has lost its data, and has come back as an empty cluster. Following it would
-// empty the watches. The caller holds the lock.
+// survivesWithout reports whether the current cluster has lost the members behind the voters, and may still work through a discovered
+// member. That is so if the only configured member has lost its data, and has come back as an empty cluster. Following it would empty the
+// watches. The caller holds the lock.
 func (p *pool) survivesWithout(h *history, voters []*member) bool {
-	if slices.ContainsFunc(voters, func(m *member) bool { return !m.advertised }) {
+	if slices.ContainsFunc(voters, func(m *member) bool { return !p.hasLostMember(h, m) }) {
 		return false
 	}
-	discovered := p.members[len(p.configured):]
-	if slices.ContainsFunc(discovered, (*member).works) {
+	discovered := slices.Clone(p.members[len(p.configured):])
+	others := slices.DeleteFunc(discovered, func(m *member) bool { return slices.ContainsFunc(voters, m.is) })
+	if slices.ContainsFunc(others, (*member).works) {
 		return true
 	}
 
 	mayReturn := func(m *member) bool {
 		hasPassedCheck := !m.checkedAt.IsZero() && m.refusal == nil
-		return hasPassedCheck && !m.learner && !slices.ContainsFunc(voters, m.is)
+		return hasPassedCheck && !m.learner
 	}
-	if !slices.ContainsFunc(discovered, mayReturn) {
+	if !slices.ContainsFunc(others, mayReturn) {
 		return false
 	}
 
 	// The other members may only be reconnecting, or electing a leader. So the voters have to wait as long as a minority does.
 	since := voters[0].dissent.workingSince
 	return since.IsZero() || time.Now().Before(p.abandonAt(h, since))
+}
+
+// hasLostMember reports whether a voter last led to a listed member of the current cluster, and that member has not been found at any of
+// its advertised endpoints since the voter began to lead elsewhere. The voter may be one of those endpoints, or another name for the
+// member. If the member is still there, an operator has moved the name to another cluster on purpose. The caller holds the lock.
+func (p *pool) hasLostMember(h *history, voter *member) bool {
+	advertised := slices.DeleteFunc(slices.Clone(p.members), func(m *member) bool { return !m.advertised || !m.is(voter) })
+	isStillThere := func(m *member) bool { return m.refusal == nil && m.passedWithin(time.Since(voter.dissent.since), h) }
+	return len(advertised) > 0 && !slices.ContainsFunc(advertised, isStillThere)
 }
 
 // follow begins the history after h, with the cluster that the voters lead to. The caller holds the lock.
