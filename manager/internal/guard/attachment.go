@@ -286,10 +286,13 @@ func (a *attachment) receive(response *pb.WatchResponse) error {
 			// The cluster was restored or replaced. The loop in follow notices that, and leaves the member.
 			return
 		}
-		before := a.position.reached
+		before, shown := a.position.reached, s.ahead.reached
 		if err = s.apply(a.position, response.Events); err != nil {
 			err = &OpError{Where: a.watch.where(a.member, a.created), Op: "watch", Err: err}
 			return
+		}
+		if a.position.reached > shown {
+			s.advanced = a.lastRecv
 		}
 		progress := len(response.Events) == 0 && !response.Created
 		if progress || a.position.reached > before {

@@ -27,6 +27,9 @@ func isCompaction(err error) bool {
 // That includes the first reader to return after a long outage. In that time, the cluster can be restored from a backup and pass the
 // reader's revision again, and no event would show what was undone. The other reader can then resume, because it is compared with the
 // first.
+//
+// An outage is a time in which no probe succeeds and no event brings a new write. Progress responses do not count, because a stale member
+// keeps sending them while the rest of its cluster is restored.
 func (r *reader) needsRead(h *history) bool {
 	w := r.watch
 	w.mu.Lock()
@@ -34,7 +37,7 @@ func (r *reader) needsRead(h *history) bool {
 
 	limit := abandonAfter + w.cfg.Options.ProofInterval()
 	other := w.state.other(r.position)
-	wasLongOutage := time.Since(r.position.checked) > limit && time.Since(other.checked) > limit
+	wasLongOutage := min(time.Since(r.position.checked), time.Since(other.checked), time.Since(w.state.advanced)) > limit
 	return r.mustRead || r.position.history != h || wasLongOutage
 }
 

@@ -64,6 +64,61 @@ func TestRestoreDuringLongOutageIsFound(t *testing.T) {
 	})
 }
 
+// No probe is answered in time, but the events show that the client has been in contact with etcd all along.
+func TestSlowProbesBesideEventsCauseNoReread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		for _, member := range alpha.Members {
+			member.SlowProbes = 1500 * time.Millisecond
+		}
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		for i := range uint64(45) {
+			alpha.Put(ownerKey, fmt.Sprint(i))
+			alpha.Put(checkpointKey, encode(i))
+			time.Sleep(time.Second)
+		}
+		require.Zero(t, m.probes(guard.ProbeComplete)+m.probes(guard.ProbeNewer))
+		before := total(alpha, snapshots)
+
+		alpha.Cut()
+		alpha.Put(ownerKey, "last")
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "last", m.view().Services[ownerKey].Value)
+		require.Equal(t, before, total(alpha, snapshots))
+	})
+}
+
+// The members are cut off from the cluster, which is restored meanwhile. They still answer progress requests, and one of them may deliver
+// an event that the watch already has. Neither is contact with the cluster, so the watch must reread its keys.
+func TestStaleMembersDoNotHideLongOutage(t *testing.T) {
+	for _, lag := range []time.Duration{0, 9 * time.Second} {
+		t.Run(fmt.Sprint("lag of ", lag), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				alpha := testcluster.StartFake(t, 2)
+				alpha.Members[1].Lag = lag
+				alpha.Put(ownerKey, "saved")
+				restore := alpha.Backup()
+				m := start(t, fakeConfig(alpha, guard.Options{}))
+				time.Sleep(time.Second)
+				alpha.Delete(ownerKey)
+				synctest.Wait()
+
+				heals := []func(){alpha.Members[0].Stall(), alpha.Members[1].Stall()}
+				time.Sleep(33 * time.Second)
+				resume := alpha.Stop()
+				restore()
+				writeElsewhere(alpha, time.Second)
+				for _, heal := range heals {
+					heal()
+				}
+				resume()
+				time.Sleep(10 * time.Second)
+				require.Contains(t, m.view().Services, ownerKey)
+			})
+		})
+	}
+}
+
 // With one member in reach, the second reader has no keys. It must leave that member to the first reader, which can resume.
 func TestOnlyMemberIsResumedWithoutReread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -35,6 +35,8 @@ type state struct {
 	clusterID uint64
 	// responded is when a reader last got a new event or a progress response, or else when the keys were first read.
 	responded time.Time
+	// advanced is when an event last raised the revision of the keys that are shown.
+	advanced time.Time
 	// newest is the latest write seen.
 	newest fact
 	// history identifies the cluster that this state was read from. It changes after a restore.
