@@ -32,6 +32,10 @@ type quietClient struct {
 
 // runQuietClient starts a cluster and a quietClient, and calls body 30 s after the client has read its keys.
 func runQuietClient(t *testing.T, body func(*testing.T, *quietClient)) {
+	runQuietClientWith(t, guard.Options{}, body)
+}
+
+func runQuietClientWith(t *testing.T, options guard.Options, body func(*testing.T, *quietClient)) {
 	testutil.SkipIfShort(t)
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		for i := range 12 {
@@ -43,6 +47,7 @@ func runQuietClient(t *testing.T, body func(*testing.T, *quietClient)) {
 		c.testClient = start(t, guard.Config{
 			Endpoints:   etcd.Endpoints(followers[0], followers[1], etcd.Leader()),
 			DialOptions: c.tap.DialOptions(),
+			Options:     options,
 		})
 
 		var writer sync.WaitGroup
@@ -82,8 +87,9 @@ func (c *quietClient) requireChangeWithin(t *testing.T, limit time.Duration) {
 
 func TestVoluntaryMoveResumesAtRecentRevision(t *testing.T) {
 	for name, inject := range map[string]func(*quietClient){
-		"a stream leaves a frozen member": func(c *quietClient) { c.etcd.Inject(fault.Freeze(c.member)) },
-		"a stream leaves a late member":   func(c *quietClient) { c.etcd.Inject(fault.HangApply(c.member)) },
+		"a stream leaves a frozen member":           func(c *quietClient) { c.etcd.Inject(fault.Freeze(c.member)) },
+		"a stream leaves a late member":             func(c *quietClient) { c.etcd.Inject(fault.HangApply(c.member)) },
+		"a stream leaves a member without a leader": func(c *quietClient) { c.etcd.Inject(fault.Isolate(c.member)) },
 		"both streams move because no member reports progress": func(c *quietClient) {
 			for _, m := range c.etcd.Cluster().Members() {
 				c.etcd.Inject(fault.DropProgress(m))
@@ -129,6 +135,83 @@ func TestPauseAfterCompactionCausesNoReread(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A stream that has lost its leader resumes at a progress response, but the member has applied nothing since the fault began.
+func TestMoveFromIsolatedMemberSkipsNoEvent(t *testing.T) {
+	runQuietClient(t, func(t *testing.T, c *quietClient) {
+		c.compact(t)
+		time.Sleep(3 * time.Second)
+		c.etcd.Inject(fault.Isolate(c.member))
+		c.requireChangeWithin(t, 100*time.Millisecond)
+		time.Sleep(8 * time.Second)
+
+		// Only the stream that has moved can deliver this change, and the watch then shows the keys of that stream.
+		c.etcd.Inject(fault.WithholdEvents(c.etcd.Cluster().Followers()[1]))
+		_, err := c.etcd.Client(c.etcd.Leader()).Put(t.Context(), servicePrefix+"1", "new")
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.Equal(t, "new", c.view().Services[servicePrefix+"0"].Value)
+		require.Equal(t, "new", c.view().Services[servicePrefix+"1"].Value)
+	})
+}
+
+// loseQuorum isolates the two watched members, and returns once both have ended their streams for lack of a leader.
+func (c *quietClient) loseQuorum(t *testing.T) (heal func()) {
+	followers := c.etcd.Cluster().Followers()
+	healFirst, healSecond := c.etcd.Inject(fault.Isolate(followers[0])), c.etcd.Inject(fault.Isolate(followers[1]))
+	time.Sleep(6 * time.Second)
+	require.Empty(t, c.view().Endpoint)
+	return func() {
+		healFirst()
+		healSecond()
+	}
+}
+
+// The cluster loses its quorum and is restored from a backup, which undoes only writes outside the prefixes. It then reuses their revisions
+// for a watched key. A stream that resumed at a progress response from before the restore would skip that key.
+func TestRestoreAfterLostQuorumSkipsNoEvent(t *testing.T) {
+	runQuietClient(t, func(t *testing.T, c *quietClient) {
+		c.etcd.Inject(fault.Backup(c.etcd.Cluster()))
+		time.Sleep(5 * time.Second)
+		before := c.revision(t)
+
+		healQuorum := c.loseQuorum(t)
+		healNetwork := c.etcd.Inject(fault.BlackholeManager(c.etcd.Cluster(), 1))
+		healQuorum()
+		c.etcd.Inject(fault.Restore(c.etcd.Cluster()))
+		c.etcd.Put(ownerKey, "restored")
+		for range 10 * busyRate {
+			c.etcd.Put("/elsewhere", "x")
+		}
+		healNetwork()
+
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "restored", c.view().Services[ownerKey].Value)
+		require.Less(t, c.view().Services[ownerKey].ModRevision, before)
+		require.Zero(t, c.services.Status().History, "nothing has revealed the restore")
+		require.Less(t, slices.Max(c.tap.Take().Starts), c.view().Services[ownerKey].ModRevision, "no stream skips ahead")
+	})
+}
+
+// Progress responses overtake an event on both watched members, which then end their streams. Probes are so rare that the last one
+// still counts as recent, so only the end of both streams shows that the quorum is lost.
+func TestLostQuorumSkipsNoOvertakenEvent(t *testing.T) {
+	runQuietClientWith(t, guard.Options{ProbeInterval: 20 * time.Second}, func(t *testing.T, c *quietClient) {
+		var heals []func()
+		for _, m := range c.etcd.Cluster().Followers() {
+			heals = append(heals, c.etcd.Inject(fault.WithholdEvents(m)))
+		}
+		c.etcd.Put(ownerKey, "overtaken")
+		time.Sleep(10 * time.Second)
+
+		heals = append(heals, c.loseQuorum(t))
+		for _, heal := range heals {
+			heal()
+		}
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "overtaken", c.view().Services[ownerKey].Value)
+	})
 }
 
 func TestMemberThatHangsAfterCompactionIsLeft(t *testing.T) {
