@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/model/clause"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -30,6 +31,14 @@ func TestWaitingOutAShortHangIsNotJudged(t *testing.T) {
 			require.Contains(t, r.Cause, "keep the fault for")
 		})
 	}
+}
+
+// A client that publishes its view catches up at the very moment at which the fault ends.
+func TestRestDoesNotHideAStall(t *testing.T) {
+	const steps = "cluster alpha 3; watch alpha/m1; 5s for 4s SilenceWatch(alpha/m1); 6s for 4s Rest(alpha)"
+	r := executeSchedule(t, steps, counters.Watching())
+	require.Contains(t, r.Cause, "no fault lasted long enough", r)
+	require.Equal(t, clause.NotTested, r.Limits[0].State, "%+v", r.Limits)
 }
 
 func TestSecondStepDoesNotMakeAShortFaultLong(t *testing.T) {

@@ -7,6 +7,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// The fault begins at 20 s, and the load pauses from 22 s to 40 s. An update from 21 s is shown late.
+func TestStallDuringALoadPauseCounts(t *testing.T) {
+	history := func(healed, lag float64) *Record {
+		r := newRecord(newFault(20*s, seconds(healed)))
+		r.LoadPauses = []LoadPause{{"alpha", 22 * s, 40 * s}}
+		seen(20.5, 0.1, second, "2")(r)
+		seen(21, lag, first, "2")(r)
+		seen(41, 0.1, second, "3")(r)
+		return r
+	}
+
+	require.Equal(t, seconds(3.5), history(50, 2.5).Recoveries()[0].Took, "the view catches up during the pause")
+	require.Equal(t, seconds(0.6), history(50, 0.1).Recoveries()[0].Took, "the view does not stall")
+
+	untilHealed := history(25, 4).AllRecoveries("")[0]
+	require.Negative(t, untilHealed.Took, "the view catches up only when the fault ends")
+	require.Equal(t, 4*s, untilHealed.MaxAge())
+}
+
 func TestRecoveriesMeasureEachChange(t *testing.T) {
 	hang := func(from, to float64) event {
 		return func(r *Record) {

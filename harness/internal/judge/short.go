@@ -72,13 +72,6 @@ func endedDuringStall(r *record.Record, recoveries []disruption.Recovery, f reco
 	during, healing := recoveries[i-1], recoveries[i]
 	deadline := during.From + during.Limit
 	wasStalling := len(during.Stalls) > 0 && healing.Since < f.To
-	// A load pause ends the measurement of a recovery, but the view may still lack an update from before that pause.
-	isPaused := slices.ContainsFunc(r.LoadPauses, func(p record.LoadPause) bool {
-		return p.Cluster == f.Scope.Cluster && p.From < f.To && f.To < r.Ended(p.To)
-	})
-	if isPaused && !disruption.Union(r.Disruptions(f.Scope.Cluster).Outages).Contains(f.To) {
-		wasStalling = len(healing.Stalls) > 0 && healing.Stalls[0].From < f.To
-	}
 	if !wasStalling || during.Late || f.To >= deadline {
 		return ""
 	}
