@@ -42,7 +42,8 @@ type Wait struct {
 	// Until is the time at which a wait in stage [StageLasting] stops following a view that keeps stalling. If it is zero, the wait lasts
 	// until the verdict is certain.
 	Until time.Duration
-	// Measures means that the wait is a part of a measurement, so the user's limit must not change how long it lasts.
+	// Measures means that the wait is a part of a measurement, so its length depends neither on the user's limit nor on whether
+	// the fault is still active.
 	Measures bool
 }
 

@@ -16,6 +16,7 @@ import (
 //   - After several stalls, the view must stay fresh beyond the failover bound, and for twice its longest earlier fresh period. In real
 //     time, the run waits at most maxRealTimeHold for that. If the view is still stalling then, and its limit has not expired, the run is
 //     not judged.
+//   - A benchmark waits in the same way after its fault has ended.
 //   - A view that keeps stalling is observed for bound.Bounds.Overtime beyond its limit. A view that never recovers is observed for only
 //     a few seconds beyond its limit if the manager is Go code, and until Overtime after the fault if it is a separate program.
 //   - If the user's limit allows each stall, the view meets that limit without ever recovering, and the wait ends early.
@@ -40,7 +41,10 @@ func (t *tenure) lastingNeeds(w Wait) []Need {
 
 	r := all[len(all)-1]
 	until := max(w.From, min(t.provenAt(r, w), t.holdLimit(r, w)))
-	needs := []Need{{What: "the view to stay fresh", Until: until, Fixed: t.Timing.Virtual()}}
+	// The harness records some deletions late, so an entry that the view seems to have dropped may yet turn out to be deleted. That stall
+	// then vanishes from the record, and so must the wait that follows from it.
+	mayBeDeletion := slices.ContainsFunc(r.Stalls, func(s disruption.Stall) bool { return s.Dropped && s.To == t.End })
+	needs := []Need{{What: "the view to stay fresh", Until: until, Fixed: t.Timing.Virtual() && !mayBeDeletion}}
 
 	// An update that the view still lacks may be the start of another stall. Wait until it is either shown or overdue.
 	points := t.staleness()
@@ -59,7 +63,8 @@ func (t *tenure) provenAt(r disruption.Recovery, w Wait) time.Duration {
 	wait := max(3*t.Timing.Election, 6*t.Timing.Load+3*t.Timing.Poll, 3*r.MaxAge())
 	wait = max(min(wait, maxRelapseWait), r.Probation())
 
-	active := slices.ContainsFunc(t.FaultsOn(t.cluster), func(f record.Fault) bool { return f.To < 0 })
+	// A benchmark treats a fault that has ended like an active one, because a view may catch up once and then stall again.
+	active := w.Measures || slices.ContainsFunc(t.FaultsOn(t.cluster), func(f record.Fault) bool { return f.To < 0 })
 	switch n := len(r.Stalls); {
 	// A view that dropped entries can show a new update before all of those entries are back, so wait even though no fault is active.
 	case n == 1 && r.Stalls[0].Dropped && !active:

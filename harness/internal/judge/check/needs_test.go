@@ -145,6 +145,22 @@ func TestFreshnessWaitsUntilAFaultHasTested(t *testing.T) {
 	})
 }
 
+// The view stalls from 13 s to 14 s, and removes an entry at 40 s. A deletion that is recorded later would end the wait.
+func TestWaitForADroppedEntryCanEndEarly(t *testing.T) {
+	history := all(blackhole("alpha", 10, never), steady("alpha", 1, 9, 0), seen("alpha", 5, 0, "b", "1"), seen("alpha", 11, 3, "t", "11"))
+	wait := inStage(StageLasting, holding)
+	wait.From = at(40)
+
+	needs, _ := Needs(ongoing(40.1, history, show("alpha", 40, "b", "")), wait)
+	last, _ := LastNeed(needs, at(40.1))
+	require.Greater(t, last.Until, at(90), "a second stall needs a long probation")
+	require.Equal(t, at(41.1), NextLook(needs, at(40.1), time.Second))
+
+	needs, _ = Needs(ongoing(41.1, history, show("alpha", 40, "b", ""), commit("alpha", 41, "b", ""), begunAt(39)), wait)
+	_, pending := LastNeed(needs, at(41.1))
+	require.False(t, pending)
+}
+
 func TestOwnKeysWaitsForARenewal(t *testing.T) {
 	active := blackhole("alpha", 10, never)
 	checkNeeds(t, OwnKeys{}, map[string]needCase{

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -43,6 +44,34 @@ func recoveryState(r *record.Record, q requirement.Requirement, last disruption.
 		return unknown
 	}
 	return recovered
+}
+
+// EndsUnrecovered reports whether a run ends with a stale view or a vacant lock in the cluster, although no fault began there at or after
+// the time since. A recovery that was measured at that time has then not lasted. r must be the record of a finished run.
+func EndsUnrecovered(r *record.Record, cluster string, since time.Duration) bool {
+	for _, t := range slices.Backward(newManagers(r.WithoutUserLimit())[0].tenures) {
+		if t.cluster == cluster && t.From < since {
+			hasLaterFault := slices.ContainsFunc(r.FaultsOn(cluster), func(f record.Fault) bool { return since <= f.From && f.From < t.To })
+			return !hasLaterFault && (t.endsStale() || t.endsVacant())
+		}
+	}
+	return false
+}
+
+func (t *tenure) endsStale() bool {
+	points := t.staleness()
+	return len(t.Kinds) > 0 && len(points) > 0 && points[len(points)-1].Staleness > t.times.SteadyStateLimit(t.To)
+}
+
+// endsVacant reports whether a lock that is wanted has had no owner for longer than the steady-state limit when the tenure ends. A lock
+// that became vacant because the harness closed its owner does not count.
+func (t *tenure) endsVacant() bool {
+	isLasting := func(s absence) bool {
+		followsClose := slices.ContainsFunc(t.Closings, func(c record.Closing) bool { return between(s.from, c.From, c.To) })
+		return s.to == t.To && s.to-s.from > t.Bounds().SteadyStateLimit() && !followsClose
+	}
+	all := ownerships(t.all)
+	return slices.ContainsFunc(t.LockPrefixes, func(prefix string) bool { return slices.ContainsFunc(t.vacancies(all, prefix), isLasting) })
 }
 
 // HasUpdate reports whether the cluster has committed an update that began after since, and with which the view can prove that it is fresh.
