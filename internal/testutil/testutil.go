@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	_ "github.com/stormwatch/stormwatch/internal/testutil/invariant" // checks every run of the test binary
 )
 
 // SkipIfShort skips a test under -short. Use it for a test that takes more than a fraction of a second.

@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestDecodeNormalizesEncodings(t *testing.T) {
@@ -44,7 +42,9 @@ func (e *endlessReader) Read(p []byte) (int, error) {
 }
 
 func TestReadStopsAtSizeLimit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	if testing.Short() { // package testutil depends on this package, so this test cannot import it
+		t.Skip("-short leaves out slow tests")
+	}
 	from := &endlessReader{}
 	_, err := Read(from)
 	require.EqualError(t, err, "it is too large: want at most 16 MB of text")

@@ -98,10 +98,12 @@ func TestNoForbiddenImports(t *testing.T) {
 		judge    = "harness/internal/judge "
 		rejudge  = "harness/internal/judge/rejudge"
 		testOnly = "manager/internal/testcluster"
+		// These are the only general helpers that handle runs.
+		aboutRuns = "internal/batch internal/selfcheck internal/testutil/invariant internal/testutil/realtime"
 	)
 	rules := []struct{ from, except, never string }{
 		{from: "harness internal", except: rejudge, never: "cmd scenarios fakes manager"},
-		{from: "internal", except: "internal/batch internal/testutil/realtime", never: "harness"},
+		{from: "internal", except: aboutRuns, never: "harness"},
 		{from: "harness/record harness/bound harness/internal/model", never: running + judge},
 		{from: judge, except: rejudge, never: running},
 		{from: engines + "harness/internal/inject", never: drivers + judge},

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/inject/trap"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	_ "github.com/stormwatch/stormwatch/internal/testutil/invariant"
 )
 
 // KeepBusy needs a second key in the range, and a range without one is not reported as untested. So a failure to list the keys must be an

@@ -9,6 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	_ "github.com/stormwatch/stormwatch/internal/testutil/invariant"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
