@@ -24,6 +24,8 @@ type loggingWatcher struct {
 	prefix string
 	// relapsesAfter, if positive, makes the watcher stop for good that long after its first watch has ended.
 	relapsesAfter time.Duration
+	// hasView makes the watcher publish its keys as a view. Otherwise it is judged by its traffic.
+	hasView bool
 
 	started    time.Time
 	deliveries []loggedDelivery
@@ -36,16 +38,23 @@ type loggedDelivery struct {
 
 func (w *loggingWatcher) candidate() harness.Candidate {
 	c := harness.NewClient("logging", w.run, services.Workload())
+	if w.hasView {
+		c = harness.NewCandidate("logging", harness.Mirror{Follow: w.runWithView}.New, services.Workload())
+	}
 	c.Client = harness.RecommendedSettings
 	return c
 }
 
 func (w *loggingWatcher) run(ctx context.Context, c *clientv3.Client) error {
+	return w.runWithView(ctx, c, func(harness.View) {})
+}
+
+func (w *loggingWatcher) runWithView(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
 	w.started = time.Now()
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	for ; working.Err() == nil; time.Sleep(200 * time.Millisecond) {
-		if w.follow(working, c) && w.relapsesAfter > 0 {
+		if w.follow(working, c, publish) && w.relapsesAfter > 0 {
 			defer time.AfterFunc(w.relapsesAfter, stop).Stop()
 		}
 	}
@@ -54,7 +63,7 @@ func (w *loggingWatcher) run(ctx context.Context, c *clientv3.Client) error {
 }
 
 // follow reads the prefix, and watches it until the watch ends. It reports whether the read succeeded.
-func (w *loggingWatcher) follow(ctx context.Context, c *clientv3.Client) bool {
+func (w *loggingWatcher) follow(ctx context.Context, c *clientv3.Client, publish func(harness.View)) bool {
 	reading, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	list, err := c.Get(reading, w.prefix, clientv3.WithPrefix())
@@ -62,21 +71,28 @@ func (w *loggingWatcher) follow(ctx context.Context, c *clientv3.Client) bool {
 		return false
 	}
 	w.deliveries = append(w.deliveries, loggedDelivery{time.Since(w.started), list.Header.Revision})
+	keys := map[string]string{}
+	for _, kv := range list.Kvs {
+		keys[string(kv.Key)] = string(kv.Value)
+	}
+	publish(harness.View{Facts: services.Workload().Facts(keys)})
 
 	watching, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	for r := range c.Watch(watching, w.prefix, clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
 		for _, e := range r.Events {
 			w.deliveries = append(w.deliveries, loggedDelivery{time.Since(w.started), e.Kv.ModRevision})
+			keys[string(e.Kv.Key)] = string(e.Kv.Value) // a deletion has an empty value, which is no entry
 		}
+		publish(harness.View{Facts: services.Workload().Facts(keys)})
 	}
 	return true
 }
 
 // recovery returns how long after from the log shows a new update, and no more update that is over 2 s late. It is negative if updates were
-// still late in the last period of the length calm before the time end.
-func (w *loggingWatcher) recovery(r *record.Record, from, end, calm time.Duration) time.Duration {
-	const late = 2 * time.Second
+// still late in the last 5 s before the time end.
+func (w *loggingWatcher) recovery(r *record.Record, from, end time.Duration) time.Duration {
+	const late, calm = 2 * time.Second, 5 * time.Second
 	took := time.Duration(-1)
 	for _, c := range r.Commits {
 		if c.Begun <= from || c.At > end || !strings.HasPrefix(c.Key, w.prefix) {
@@ -105,7 +121,7 @@ func measure(t *testing.T, c bench.Case, client harness.Candidate, seed uint64) 
 	return r
 }
 
-// The watcher of /services/ gets every update, and that of one service gets an update only every five seconds.
+// The watchers of /services/ get every update, and that of one service gets an update only every five seconds.
 func TestBenchAgreesWithTheClientsOwnLog(t *testing.T) {
 	testutil.Long(t)
 	cases := bench.Cases()
@@ -113,22 +129,27 @@ func TestBenchAgreesWithTheClientsOwnLog(t *testing.T) {
 		cases = append(cases, bench.Case{Name: f, Fault: f})
 	}
 
+	watchers := map[string]loggingWatcher{
+		"traffic":   {prefix: "/services/"},
+		"rare keys": {prefix: rareKeys},
+		"view":      {prefix: "/services/", hasView: true},
+	}
+
 	for _, c := range cases {
-		for _, prefix := range []string{"/services/", "/services/billing/"} {
-			t.Run(c.Name+prefix, func(t *testing.T) {
+		for name, watcher := range watchers {
+			t.Run(c.Name+"/"+name, func(t *testing.T) {
 				for seed := *firstSeed + 1; seed < *firstSeed+3; seed++ {
-					w := &loggingWatcher{prefix: prefix}
+					w := new(watcher)
 					r := measure(t, c, w.candidate(), seed)
 					m := bench.Of(r)
 					require.Empty(t, m.Failure)
 
 					injected := r.Record.Faults[0]
-					from, calm := injected.From, 5*time.Second
-					// This case measures from the end of its fault, and stops as soon as the view has recovered.
-					if c.Name == "long-outage" {
-						from, calm = injected.To, 0
+					from := injected.From
+					if c.Name == "long-outage" { // this case measures from the end of its fault
+						from = injected.To
 					}
-					want := w.recovery(r.Record, from, injected.From+m.Length, calm)
+					want := w.recovery(r.Record, from, injected.From+m.Length)
 					if want > bench.Longest(bound.Production()) { // it was still stalling when the benchmark stops waiting
 						want = -1
 					}

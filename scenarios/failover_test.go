@@ -178,7 +178,7 @@ const rareKeys = "/services/billing/"
 
 var halfOpen = bench.Case{Name: "half-open", Fault: "HalfOpen(alpha/leader)"}
 
-// inSeeds calls test with a new engine for each of the seeds 2 to 7. It leaves out seed 1, whose fault stays active for much longer.
+// inSeeds calls test with a new engine for each of the seeds 2 to 7.
 func inSeeds(t *testing.T, test func(t *testing.T, e harness.Engine, o bench.Options)) {
 	for seed := uint64(2); seed <= 7; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
