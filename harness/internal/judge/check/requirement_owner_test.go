@@ -61,7 +61,7 @@ func TestEndOfTheRunCanRefuteARecovery(t *testing.T) {
 		"a leader's lock that stays vacant":               {lostLock, true},
 		"a lock that has a new owner":                     {all(lostLock, owns("alpha", 2, 40, never), held("alpha", 2, 40, never)), false},
 		"a lock that was released without a fault":        {all(owns("alpha", 1, 50, 51), held("alpha", 1, 50, 51)), false},
-		"a lock whose owner is slow to close":             {all(lostLock, manager2(owns("alpha", 2, 40, 95), neverClosed), closesOwner), false},
+		"a lock whose owner is slow to close":             {all(lostLock, manager2(owns("alpha", 2, 40, 95)), closesOwner), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, EndsUnrecovered(lockRun(blackhole("alpha", 10, 20), c.history), "alpha", at(20)))
