@@ -135,8 +135,8 @@ func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
     </testcase>
     <testcase classname="stormwatch.virtual.mine" name="hung-leader, seed 4, shrunk" time="1.000">
       <failure message="freshness: alpha was stale &lt;for 5s&gt; &amp; more" type="freshness">`+
-		"freshness: alpha was stale &lt;for 5s&gt; &amp; more&#xA;the view showed \uFFFD&#xA;inevitable since "+
-		"9.100s: healing later does not help"+
+		"freshness: alpha was stale &lt;for 5s&gt; &amp; more&#xA;the view showed \uFFFD&#xA;Cause: "+
+		"healing later does not help"+
 		"&#xA;again: stormwatch run hung-leader --seed 4&#xA;&#xA;5s for 30s HangDisk(alpha/leader)"+
 		`</failure>
     </testcase>

@@ -78,7 +78,7 @@ func marksOf(run report.Run) (marks []mark) {
 		marks[i].text = "✗ " + strings.Join(marks[i].checks, ", ") + " " + timeText(marks[i].at)
 	}
 	if c := run.Inevitable; c != nil {
-		marks = append(marks, mark{at: c.At, class: "cause", text: "◆ inevitable from here on"})
+		marks = append(marks, mark{at: c.At, class: "cause", text: "◆ cause"})
 	}
 	return marks
 }

@@ -28,7 +28,7 @@ func Legend(runs []report.Run) []Key {
 		{"failure", "a check fails here"},
 	}
 	if slices.ContainsFunc(runs, func(r report.Run) bool { return r.Inevitable != nil }) {
-		keys = append(keys, Key{"inevitable", "from here on, healing no longer prevents the failure"})
+		keys = append(keys, Key{"inevitable", "the cause: the failure occurs even if all faults are healed at this moment"})
 	}
 	if anyManager(hasClaims, runs...) {
 		keys = append(keys, Key{"claim", "a manager claims to own it"},

@@ -9,10 +9,10 @@ import (
 
 // Cause describes the moment at which a failure became inevitable.
 type Cause struct {
-	// From is the earliest instant, on the schedule's clock, from which healing everything no longer prevents the failure. It is accurate
-	// to 100 ms. Zero if no healing prevents it.
+	// From is how long the schedule must run for the failure to occur. The failure occurs if all faults are healed at From, but not if
+	// they are healed up to 100 ms sooner. From is zero if the failure needs no fault.
 	From time.Duration
-	// Text explains the cause in one sentence, including the situation at that time. Kind is a short key for grouping failures, such as
+	// Text explains the cause in words, including the situation at that time. Kind is a short key for grouping failures, such as
 	// "HangDisk on the watched leader". It names the faults active at that time, or else the most recent one, and describes members by
 	// their roles when the fault began.
 	Text, Kind string
@@ -24,7 +24,7 @@ const precision = 100 * time.Millisecond
 // epsilon is the duration given to a fault when the schedule is cut off at that fault's start.
 const epsilon = time.Millisecond
 
-// cause finds the earliest instant from which healing everything no longer prevents the failure of the best schedule.
+// cause finds out how long the best schedule must run for its failure to occur.
 //
 // To test a time T, cause runs the schedule with only the steps that begin before T, and heals them all at T. Irreversible steps stay in
 // effect, and the run keeps its full length.
@@ -56,18 +56,19 @@ func (sr *search) cause() Cause {
 	case sr.ctx.Err() != nil:
 		return Cause{}
 	case early < 0:
-		return noFaultCause(sr.best)
+		return Cause{Text: "The failure occurs even without a fault.", Kind: "no fault"}
 	}
 	return explain(sr.best, sr.result, late)
 }
 
-// edges returns the instants at which steps begin, have just begun, and end, in order.
+// edges returns the instants at which steps begin, have just begun, have almost ended, and end, in order. Shrinking has made each step
+// barely long enough, so the cause is usually between the last two, and that short interval takes few runs to bisect.
 func edges(s schedule.Schedule) []time.Duration {
 	var list []time.Duration
 	for _, step := range s.Steps {
 		list = append(list, step.At, step.At+epsilon)
 		if step.For > 0 {
-			list = append(list, step.At+step.For)
+			list = append(list, step.At+roundDown(step.For), step.At+step.For)
 		}
 	}
 	slices.Sort(list)

@@ -89,7 +89,7 @@ func TestCauseIsEarliestUnhealableInstant(t *testing.T) {
 			require.InDelta(t, c.want.Seconds(), cause.From.Seconds(), precision.Seconds())
 			require.True(t, c.bad(healedAt(x.best, cause.From)))
 			require.False(t, c.bad(healedAt(x.best, cause.From-precision)))
-			require.Contains(t, cause.Text, " on (")
+			require.Contains(t, cause.Text, "The failure occurs once ")
 			require.Less(t, x.tries, 20)
 		})
 	}
@@ -97,9 +97,9 @@ func TestCauseIsEarliestUnhealableInstant(t *testing.T) {
 
 func TestCauseOfFailureWithoutFault(t *testing.T) {
 	x := searchFor(t, "cluster alpha 3; until 1m", func(schedule.Schedule) bool { return true })
-	require.Equal(t, Cause{Text: "No healing prevents it: the failure needs no fault.", Kind: "no fault"}, x.cause())
+	require.Equal(t, Cause{Text: "The failure occurs even without a fault.", Kind: "no fault"}, x.cause())
 	x = searchFor(t, "cluster alpha 3; 5s for 3s Reset(alpha/m1)", func(schedule.Schedule) bool { return true })
-	require.Equal(t, Cause{Text: "No healing prevents it: it happens without any of the steps.", Kind: "no fault"}, x.cause())
+	require.Equal(t, Cause{Text: "The failure occurs even without a fault.", Kind: "no fault"}, x.cause())
 }
 
 func TestHealedAtKeepsIrreversibleSteps(t *testing.T) {
@@ -155,8 +155,8 @@ func TestCauseTextAndKind(t *testing.T) {
 			"5s for 30s HangDisk(alpha/leader)",
 			[]record.Fault{recordedFault("HangDisk(alpha/m2)", "alpha", 6, 36, "m2")},
 			12300 * time.Millisecond,
-			"From 12.3s on (13.300s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch was on " +
-				"alpha/m3, HangDisk(alpha/m2) in force for 7.3s.",
+			"The failure occurs once HangDisk(alpha/m2) has lasted 7.3s, but not if it is healed sooner. " +
+				"At that moment: alpha/m1 led, the watch was on alpha/m3.",
 			"HangDisk on the watched leader",
 		},
 		"names the active faults of two clusters and omits a healed fault": {
@@ -166,45 +166,44 @@ func TestCauseTextAndKind(t *testing.T) {
 				recordedFault("Kill(beta/m1)", "beta", 12, -1, "m1"),
 			},
 			13 * time.Second,
-			"From 13.0s on (14.000s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch " +
-				"was on alpha/m3, beta/m1 led, " +
-				"Freeze(alpha/m3) in force for 3.0s, Kill(beta/m1) in force for 2.0s.",
+			"The failure occurs once Freeze(alpha/m3) has lasted 3.0s and Kill(beta/m1) has lasted 2.0s. " +
+				"At that moment: alpha/m1 led, the watch was on alpha/m3; beta/m1 led.",
 			"Freeze on a follower and Kill on the only member",
 		},
-		"describes a partition that started 1 ms earlier as just begun": {
+		"gives no duration for a partition that started 1 ms earlier": {
 			"5s for 1s Partition([alpha/m2 alpha/m1], [alpha/m3])",
 			[]record.Fault{withAgainst(recordedFault("Partition([alpha/m2 alpha/m1], [alpha/m3])", "alpha", 6, 7, "m2", "m1"), "m3")},
 			5*time.Second + epsilon,
-			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on alpha/m2, " +
-				"Partition([alpha/m2 alpha/m1], [alpha/m3]) just begun.",
+			"The failure occurs once Partition([alpha/m2 alpha/m1], [alpha/m3]) has begun. " +
+				"At that moment: alpha/m2 led, the watch was on alpha/m2.",
 			"Partition of a follower, the watched leader",
 		},
 		"names the latest fault if no fault is active any more": {
 			"5s for 1s SlowDisk(alpha/m1, 50ms); 7s Compact(alpha)",
 			[]record.Fault{recordedFault("SlowDisk(alpha/m1, 50ms)", "alpha", 6, 7, "m1"), recordedFault("Compact(alpha)", "alpha", 8, 8)},
 			9 * time.Second,
-			"From 9.0s on (10.000s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch was on " +
-				"alpha/m2, Compact(alpha) 2.0s before.",
+			"The failure occurs once 2.0s have passed since Compact(alpha). " +
+				"At that moment: alpha/m1 led, the watch was on alpha/m2.",
 			"after Compact",
 		},
 		"names both a lasting and an instant fault that have just begun together": {
 			"5s for 1s Reset(alpha/m2); 5s Compact(alpha)",
 			[]record.Fault{recordedFault("Reset(alpha/m2)", "alpha", 6, 7, "m2"), recordedFault("Compact(alpha)", "alpha", 6, 6)},
 			5*time.Second + epsilon,
-			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on alpha/m2, " +
-				"Reset(alpha/m2) just begun, Compact(alpha) just begun.",
+			"The failure occurs once Reset(alpha/m2) has begun and Compact(alpha) has begun. " +
+				"At that moment: alpha/m2 led, the watch was on alpha/m2.",
 			"Reset on the watched leader and Compact",
 		},
 		"names a reload that has just removed a cluster": {
 			"5s Apply(beta)", nil, 5*time.Second + epsilon,
-			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on " +
-				"alpha/m2, Apply(beta) just begun.",
+			"The failure occurs once Apply(beta) has begun. " +
+				"At that moment: alpha/m2 led, the watch was on alpha/m2.",
 			"a reload that removes a cluster",
 		},
 		"names only the later of two past reloads": {
 			"5s Apply(beta); 7s Apply(alpha, beta)", nil, 9 * time.Second,
-			"From 9.0s on (10.000s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch was on alpha/m2, " +
-				"Apply(alpha, beta) 2.0s before.",
+			"The failure occurs once 2.0s have passed since Apply(alpha, beta). " +
+				"At that moment: alpha/m1 led, the watch was on alpha/m2.",
 			"after a reload that adds a cluster",
 		},
 	} {
@@ -223,22 +222,23 @@ func TestCauseOfCrashNamesStepsOfTheSchedule(t *testing.T) {
 	crash := &harness.Result{Record: record.Empty(), Verdicts: []record.Verdict{{Outcome: record.Failed, EndedRun: true}}}
 	for name, c := range map[string]struct{ steps, kind, text string }{
 		"an active fault is the cause": {
-			"1s for 6s Isolate(alpha/follower)", "Isolate", "Isolate(alpha/follower) in force for 4.0s",
+			"1s for 6s Isolate(alpha/follower)", "Isolate", "Isolate(alpha/follower) has lasted 4.0s, but not if it is healed sooner",
 		},
 		"a healed fault and a later fault are left out": {
-			"0s for 1s Kill(alpha/m1); 2s Freeze(alpha/m2); 9s Compact(alpha)", "Freeze", "Freeze(alpha/m2) in force for 3.0s",
+			"0s for 1s Kill(alpha/m1); 2s Freeze(alpha/m2); 9s Compact(alpha)", "Freeze",
+			"Freeze(alpha/m2) has lasted 3.0s, but not if it is healed sooner",
 		},
 		"without an active fault, the latest is the cause": {
-			"2s Compact(alpha)", "after Compact", "Compact(alpha) 3.0s before",
+			"2s Compact(alpha)", "after Compact", "3.0s have passed since Compact(alpha)",
 		},
 		"a reload is named once": {
-			"4.999s Apply(alpha)", "a reload that removes a cluster", "Apply(alpha) just begun",
+			"4.999s Apply(alpha)", "a reload that removes a cluster", "Apply(alpha) has begun",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cause := explain(parse(t, c.steps), crash, 5*time.Second)
 			require.Equal(t, c.kind, cause.Kind)
-			require.Equal(t, "From 5.0s on healing everything no longer prevents it: "+c.text+".", cause.Text)
+			require.Equal(t, "The failure occurs once "+c.text+".", cause.Text)
 		})
 	}
 }
@@ -250,7 +250,15 @@ func TestCauseNamesOnlyTheSteps(t *testing.T) {
 		{Name: "Kill", Text: "Kill(alpha/m1)", From: time.Second, To: -1},
 	}
 	cause := explain(parse(t, "0s Backup(alpha); 1s Restore(alpha)"), r, time.Second+epsilon)
-	require.Contains(t, cause.Text, "Restore(alpha) just begun")
+	require.Contains(t, cause.Text, "Restore(alpha) has begun")
 	require.NotContains(t, cause.Text, "Kill")
 	require.Equal(t, "Restore and Kill", cause.Kind)
+}
+
+func TestCauseOfShrunkFaultTakesFewRuns(t *testing.T) {
+	x := searchFor(t, "cluster alpha 3; 0s for 53s HangDisk(alpha/m1)", func(s schedule.Schedule) bool {
+		return stepLength(s, "HangDisk(alpha/m1)") >= 52500*time.Millisecond
+	})
+	require.InDelta(t, 52.5, x.cause().From.Seconds(), precision.Seconds())
+	require.LessOrEqual(t, x.tries, 6)
 }

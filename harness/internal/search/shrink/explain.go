@@ -11,15 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// noFaultCause returns the cause of a failure that happens even if everything is healed before anything has begun.
-func noFaultCause(s schedule.Schedule) Cause {
-	text := "No healing prevents it: the failure needs no fault."
-	if len(s.Steps) > 0 { // shrinking hit its limit, so unneeded steps remain
-		text = "No healing prevents it: it happens without any of the steps."
-	}
-	return Cause{Text: text, Kind: "no fault"}
-}
-
 // event is a fault, load pause or reload that began before the failure became inevitable.
 type event struct {
 	text, kind string // how the event appears in Cause.Text and in Cause.Kind
@@ -66,6 +57,7 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 	}
 	cause := Cause{From: from}
 	var clusters, situation, what, kinds []string
+	contrast := ""
 	for _, h := range relevant {
 		if !slices.Contains(clusters, h.cluster) {
 			clusters = append(clusters, h.cluster)
@@ -77,13 +69,14 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 		case !isStep && len(what) > 0:
 			// The fault is part of an earlier step, as a Kill is part of a Restore. It stays in Kind, which lists of known failures quote.
 		case justBegun(h.from, at):
-			what = append(what, h.text+" just begun")
+			what = append(what, h.text+" has begun")
 		case !over:
-			what = append(what, fmt.Sprintf("%s in force for %s", h.text, tenths(at-h.from)))
+			what = append(what, fmt.Sprintf("%s has lasted %s", h.text, tenths(at-h.from)))
+			contrast = ", but not if it is healed sooner"
 		case h.to-h.from < precision:
-			what = append(what, fmt.Sprintf("%s %s before", h.text, tenths(at-h.from)))
+			what = append(what, fmt.Sprintf("%s have passed since %s", tenths(at-h.from), h.text))
 		default:
-			what = append(what, fmt.Sprintf("%s over for %s", h.text, tenths(at-h.to)))
+			what = append(what, fmt.Sprintf("%s have passed since %s ended", tenths(at-h.to), h.text))
 		}
 		if !slices.Contains(kinds, h.kind) {
 			kinds = append(kinds, h.kind)
@@ -91,14 +84,17 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 	}
 	if len(relevant) == 0 {
 		situation = append(situation, rec.Places(s.Clusters[0].Name, at))
+		what = append(what, "the schedule has run for "+tenths(from))
 		kinds = append(kinds, "no fault")
 	}
-	when := "From " + tenths(from) + " on"
-	if !isRecordLost {
-		when += " (" + record.Stamp(at) + " in the transcript)"
-		what = append(situation, what...)
+	if len(what) > 1 {
+		contrast = "" // it would be unclear which fault "it" is
 	}
-	cause.Text = fmt.Sprintf("%s healing everything no longer prevents it: %s.", when, strings.Join(what, ", "))
+	// The text has only durations, because the schedule and the transcript count time from different instants.
+	cause.Text = "The failure occurs once " + strings.Join(what, " and ") + contrast + "."
+	if !isRecordLost {
+		cause.Text += " At that moment: " + strings.Join(situation, "; ") + "."
+	}
 	cause.Kind = strings.Join(kinds, " and ")
 	if over && len(relevant) > 0 {
 		cause.Kind = "after " + cause.Kind

@@ -23,7 +23,7 @@ func example(t *testing.T, engine string) Found {
 	t.Helper()
 	found := Found{Check: "no way back", Cause: Cause{
 		From: 12 * time.Second,
-		Text: "From 12.0s on healing everything no longer prevents it.", Kind: "HangDisk on the leader",
+		Text: "The failure occurs once HangDisk(alpha/m1) has lasted 7.0s.", Kind: "HangDisk on the leader",
 	}}
 	found.Result = &harness.Result{
 		Engine: engine, Manager: "resume-from-zero", Workload: "services", Seed: 17, Outcome: record.Failed,
@@ -53,7 +53,7 @@ func TestWriteSavesAnnotatedSchedule(t *testing.T) {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, `# no way back fails: alpha: revision 7 after revision 9
-# From 12.0s on healing everything no longer prevents it.
+# The failure occurs once HangDisk(alpha/m1) has lasted 7.0s.
 manager resume-from-zero
 workload services
 seed 17

@@ -9,7 +9,7 @@ import (
 )
 
 // no way back fails: alpha: revision 7 after revision 9
-// From 12.0s on healing everything no longer prevents it.
+// The failure occurs once HangDisk(alpha/m1) has lasted 7.0s.
 func TestNoWayBackResumeFromZero17(t *testing.T) {
 	var candidate harness.Candidate // REPLACE this with your candidate; the schedule was found with "resume-from-zero"
 
