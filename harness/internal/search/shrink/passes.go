@@ -10,16 +10,32 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
+// dropUnrelatedSteps tries to keep only the steps that were active when the failure began, or else only those that had begun by then. at is
+// that instant on the schedule's clock. One try often removes most steps, and that saves the longest runs of [search.dropSteps].
+func (sr *search) dropUnrelatedSteps(at time.Duration) {
+	begun := sr.best
+	begun.Steps = slices.DeleteFunc(slices.Clone(begun.Steps), func(step schedule.Step) bool { return step.At > at })
+	active := begun
+	active.Steps = slices.DeleteFunc(slices.Clone(begun.Steps), func(step schedule.Step) bool {
+		return !hasDuration(step.Action) || stepEnd(step, sr.best.End()) < at
+	})
+	candidates := slices.DeleteFunc([]schedule.Schedule{active, begun}, func(s schedule.Schedule) bool { return len(s.Steps) == 0 })
+	sr.tryFirst(candidates...)
+}
+
+// dropAllSteps tries to remove all steps, and to let the run last for at least length.
+func (sr *search) dropAllSteps(length time.Duration) {
+	if len(sr.best.Steps) > 0 {
+		none := withoutSteps(sr.best, 0, len(sr.best.Steps))
+		none.Until = max(none.Until, length, minRunLength)
+		sr.tryCandidate(none)
+	}
+}
+
 // dropSteps tries to remove steps: first all of them, then halves, quarters and so on, then adjacent pairs, and finally single steps.
 // Afterwards removing any single step makes the failure disappear, unless the search was stopped.
 func (sr *search) dropSteps() {
-	none := withoutSteps(sr.best, 0, len(sr.best.Steps))
-	none.Until = max(none.Until, minRunLength)
-	asLong := none
-	asLong.Until = sr.best.End()
-	if len(sr.best.Steps) > 0 && sr.tryFirst(none, asLong) >= 0 {
-		return
-	}
+	sr.dropAllSteps(0)
 	for size := (len(sr.best.Steps) + 1) / 2; size > 2; size = (size + 1) / 2 {
 		sr.dropWindows(size, size)
 	}
@@ -33,11 +49,12 @@ func (sr *search) dropSteps() {
 // minRunLength is the minimum length of a run without steps. A zero-length run would show nothing.
 const minRunLength = time.Second
 
-// dropWindows tries to remove size consecutive steps, starting at every stride-th step.
+// dropWindows tries to remove size consecutive steps, starting at every stride-th step. It leaves the removal of all steps to
+// [search.dropAllSteps].
 func (sr *search) dropWindows(size, stride int) {
 	for from := 0; from < len(sr.best.Steps); {
 		var candidates []schedule.Schedule
-		for i := from; i < len(sr.best.Steps); i += stride {
+		for i := from; i < len(sr.best.Steps) && size < len(sr.best.Steps); i += stride {
 			candidates = append(candidates, withoutSteps(sr.best, i, min(i+size, len(sr.best.Steps))))
 		}
 		i := sr.tryFirst(candidates...)

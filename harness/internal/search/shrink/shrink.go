@@ -118,12 +118,40 @@ func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, checkName st
 	s.About, s.Run.Fails = nil, checkName
 	x.best, x.result, x.tries = s, first, 1
 	x.cache[s.String()] = &outcome{fails: true, counted: true}
+	x.dropUnrelatedSteps(found.verdict(first).At - first.Record.ManagerReady)
 	x.shrink()
 	limited := x.limited
 	cause := x.cause()
 	found.Result, found.Tries, found.Limited, found.Cause = x.result, x.tries, limited, cause
 	found.Schedule = found.annotate(x.best)
 	return found, ctx.Err()
+}
+
+// ShrinkThenConfirm is like [Shrinker.Shrink], but confirms only the final schedule by a second run. If that run does not fail, the
+// search was misled by chance, and starts again with Confirm set to 1. That is cheaper than Confirm if runs of one schedule rarely differ.
+func (sh Shrinker) ShrinkThenConfirm(ctx context.Context, s schedule.Schedule, checkName string) (Found, error) {
+	found, err := sh.Shrink(ctx, s, checkName)
+	if ctx.Err() != nil {
+		return found, err
+	}
+	if err == nil {
+		if again, err := sh.Try(ctx, found.Schedule); err == nil && found.Fails(again) {
+			return found, nil
+		}
+	}
+	sh.Confirm = 1
+	return sh.Shrink(ctx, s, checkName)
+}
+
+// Reuse takes a schedule that was shrunk for another failure, and finds the cause of the named check's failure in it, without shrinking it
+// further. It returns false if that schedule does not show the failure, or if ctx ends.
+func (sh Shrinker) Reuse(ctx context.Context, other Found, checkName string) (Found, bool) {
+	if !(Found{Check: checkName, match: sh.Match}).Fails(other.Result) {
+		return Found{}, false
+	}
+	sh.Limit = 1 // the one try confirms that the schedule shows the failure
+	found, err := sh.Shrink(ctx, other.Schedule, checkName)
+	return found, err == nil
 }
 
 // runOriginal runs the original schedule until it fails, at most 1+Confirm times.
@@ -162,6 +190,8 @@ func (sr *search) shrink() {
 		sr.dropClusters()
 		sr.simplifyClusters()
 		sr.shorten()
+		// A failure may need only time. That is rare and needs a run of full length, so it is tried last, when the schedule is short.
+		sr.dropAllSteps(sr.best.End())
 		if sr.best.String() == before || sr.stopped() {
 			return
 		}

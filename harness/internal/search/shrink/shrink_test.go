@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -366,4 +367,81 @@ func TestMatchKeepsTheProblem(t *testing.T) {
 	require.Len(t, found.Schedule.Steps, 1)
 	require.Equal(t, hang, found.Schedule.Steps[0].Action.String())
 	require.Equal(t, "stale-watch", found.Verdict().Diagnosis)
+}
+
+func TestShrinkBeginsWithStepsAroundTheFailure(t *testing.T) {
+	const hang, move = "HangDisk(alpha/m4)", "MoveLeader(beta/follower)"
+	for name, c := range map[string]struct {
+		needed string
+		tries  int
+		steps  int // how many steps are left after these tries
+	}{
+		"keeps only the active faults":                         {hang, 2, 1},
+		"keeps the earlier steps if the failure needs one too": {move, 3, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fails := fakeTry(func(s schedule.Schedule) bool { _, has := findStep(s, c.needed); return has })
+			try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
+				r, err := fails(ctx, s)
+				for i := range r.Verdicts {
+					r.Verdicts[i].At = r.Record.ManagerReady + 43500*time.Millisecond
+				}
+				return r, err
+			}
+			found, err := Shrinker{Try: try, Limit: c.tries}.Shrink(t.Context(), parse(t, largeSchedule), failingCheck)
+			require.NoError(t, err)
+			require.Len(t, found.Schedule.Steps, c.steps)
+		})
+	}
+}
+
+func TestShrinkThenConfirmRepeatsOnlyTheResult(t *testing.T) {
+	ran := map[string]int{}
+	try := fakeTry(func(s schedule.Schedule) bool {
+		ran[s.Line()]++
+		_, hangs := findStep(s, "HangDisk(alpha/m4)")
+		return hangs
+	})
+	found, err := Shrinker{Try: try}.ShrinkThenConfirm(t.Context(), parse(t, largeSchedule), failingCheck)
+	require.NoError(t, err)
+	maps.DeleteFunc(ran, func(_ string, n int) bool { return n == 1 })
+	require.Equal(t, map[string]int{found.Schedule.Line(): 2}, ran)
+}
+
+func TestShrinkThenConfirmRejectsFlakyResult(t *testing.T) {
+	ran := map[string]int{}
+	luck := fakeTry(func(s schedule.Schedule) bool {
+		_, hangs := findStep(s, "HangDisk(alpha/m4)")
+		ran[s.Line()]++
+		return hangs || ran[s.Line()] == 1 // A schedule without HangDisk fails only in its first run.
+	})
+	found, err := Shrinker{Try: luck}.ShrinkThenConfirm(t.Context(), parse(t, largeSchedule), failingCheck)
+	require.NoError(t, err)
+	_, hangs := findStep(found.Schedule, "HangDisk(alpha/m4)")
+	require.True(t, hangs)
+}
+
+func TestReuseKeepsScheduleAndFindsOwnCause(t *testing.T) {
+	runs := 0
+	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
+		runs++
+		r, err := fakeTry(func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") >= 9*time.Second })(ctx, s)
+		r.Outcome = record.Failed
+		r.Verdicts = append(r.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine"})
+		return r, err
+	}
+	stale, err := shrinkWith(t.Context(), parse(t, "cluster alpha 3; 5s for 30s HangDisk(alpha/m1)"), failingCheck, try)
+	require.NoError(t, err)
+
+	leak, ok := Shrinker{Try: try}.Reuse(t.Context(), stale, "leaks")
+	require.True(t, ok)
+	require.Equal(t, stale.Schedule.Line(), leak.Schedule.Line())
+	require.Equal(t, "leaks", leak.Schedule.Run.Fails)
+	require.Equal(t, []string{"leaks fails: a goroutine", "The failure occurs even without a fault."}, leak.Schedule.About)
+
+	runs = 0
+	otherProblem := func(v record.Verdict) bool { return v.Diagnosis == "close-leak" }
+	_, ok = Shrinker{Try: try, Match: otherProblem}.Reuse(t.Context(), stale, "leaks")
+	require.False(t, ok, "the schedule fails the check, but with another problem")
+	require.Zero(t, runs)
 }
