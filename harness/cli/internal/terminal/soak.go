@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // SoakProgress shows a soak's finished runs, speed, failures and remaining time.
@@ -27,11 +29,12 @@ type SoakProgress struct {
 	priorRuns        int        // the number of runs before the resume
 	priorElapsed     time.Duration
 	failed, unjudged int
+	tries            map[uint64]int // the number of finished tries of each seed that is being shrunk
 }
 
 // NewSoakProgress starts the display. The caller must close it.
 func NewSoakProgress(out io.Writer, p soak.Params) *SoakProgress {
-	s := &SoakProgress{duration: time.Duration(p.For), total: p.Seeds()}
+	s := &SoakProgress{duration: time.Duration(p.For), total: p.Seeds(), tries: map[uint64]int{}}
 	total := s.total
 	if s.duration > 0 {
 		total = 0
@@ -96,22 +99,41 @@ func (s *SoakProgress) BeginExplain(ctx context.Context, seed uint64, failure st
 	if ctx.Err() == nil {
 		s.Report(failed + "looking for the cause")
 	}
-	hide := s.Begin(fmt.Sprintf("explaining %d", seed))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tries[seed] = 0
 	return func() {
-		hide()
+		s.mu.Lock()
+		delete(s.tries, seed)
+		s.mu.Unlock()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			s.Report(failed + "not shrunk, because the time for shrinking ran out; repeat the command with --resume and a longer --for")
 		}
 	}
 }
 
-// status returns the status line. done includes the runs from before the resume.
+// CountTry counts a run that was made to shrink a seed. It must be called between [SoakProgress.BeginExplain] and its end.
+func (s *SoakProgress) CountTry(seed uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tries[seed]++
+}
+
+// status returns the status line. done includes the runs from before the resume. While seeds are being shrunk, their tries replace the
+// rate of runs and the estimate that is based on it, because few runs or none may end in that time.
 func (s *SoakProgress) status(done int) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	took := time.Since(s.began)
 	rate := float64(done-s.priorRuns) / took.Seconds()
-	text := fmt.Sprintf("%s, %.1f per second, %d failed", (s.priorElapsed + took).Round(time.Second), rate, s.failed)
+	work := fmt.Sprintf("%.1f per second", rate)
+	if len(s.tries) > 0 {
+		rate = 0
+		work = "shrinking " + rank.Names(slices.Sorted(maps.Keys(s.tries)), func(seed uint64) string {
+			return fmt.Sprintf("seed %d (%s done)", seed, format.Plural(s.tries[seed], "try", "tries"))
+		})
+	}
+	text := fmt.Sprintf("%s, %s, %d failed", (s.priorElapsed + took).Round(time.Second), work, s.failed)
 	if s.unjudged > 0 {
 		text += fmt.Sprintf(", %d not judged", s.unjudged)
 	}

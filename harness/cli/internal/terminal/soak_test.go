@@ -77,3 +77,29 @@ func TestSoakProgressKeepsFailedForNewProblems(t *testing.T) {
 		require.Equal(t, "[1/1] seed 1 "+want+" in 0.0s\n", out.String())
 	}
 }
+
+func TestSoakProgressShowsTriesWhileShrinking(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		p := NewSoakProgress(&out, soak.Params{First: 1, Last: 3})
+		defer p.Close()
+		nextStatus := func() string {
+			out.Reset()
+			time.Sleep(statusInterval)
+			synctest.Wait()
+			return out.String()
+		}
+		p.Done(soak.Line{Seed: 1, Outcome: record.Failed})
+		p.Done(soak.Line{Seed: 2, Outcome: record.Failed})
+		endSecond := p.BeginExplain(t.Context(), 2, "leaks")
+		endFirst := p.BeginExplain(t.Context(), 1, "freshness")
+		for _, seed := range []uint64{1, 2, 1} {
+			p.CountTry(seed)
+		}
+		require.Equal(t, "[2/3] 30s, shrinking seed 1 (2 tries done), seed 2 (1 try done), 2 failed\n", nextStatus())
+
+		endFirst()
+		endSecond()
+		require.Equal(t, "[2/3] 1m0s, 0.0 per second, 2 failed, 30s left\n", nextStatus())
+	})
+}

@@ -68,6 +68,7 @@ func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
 		shrunkPerProblem = Explanations
 	}
 	knownSeeds := map[problem][]uint64{}
+	hasKnownShort := map[problem]bool{}
 
 	c.Enough = func(l Line) (hasNew bool) {
 		for _, f := range l.Failed {
@@ -76,9 +77,12 @@ func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
 			isAccepted := known.Accepts(rank.Failure{Verdict: f.verdict(), Cause: cause})
 			if isAccepted && cause != "" && !slices.Contains(knownSeeds[p], l.Seed) {
 				knownSeeds[p] = append(knownSeeds[p], l.Seed)
+				e, _ := f.explanation(l.Explained)
+				hasKnownShort[p] = hasKnownShort[p] || e.Short
 			}
 
-			isKnown := isAccepted || f.isExcused() || cause == "" && len(knownSeeds[p]) >= shrunkPerProblem
+			hasOnlyKnownCauses := hasKnownShort[p] || len(knownSeeds[p]) >= shrunkPerProblem
+			isKnown := isAccepted || f.isExcused() || cause == "" && hasOnlyKnownCauses
 			counts := checkName == "" || f.Check == checkName
 			hasNew = hasNew || counts && !isKnown
 		}

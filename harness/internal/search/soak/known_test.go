@@ -104,10 +104,10 @@ func TestEachProblemIsExplained(t *testing.T) {
 		return r
 	}
 	explained := map[string][]uint64{}
-	c.Explain = func(_ context.Context, seed uint64, _ schedule.Schedule, f Failure) Explained {
+	c.Explain = explainEach(func(_ context.Context, seed uint64, _ schedule.Schedule, f Failure) Explained {
 		explained[f.Diagnosis] = append(explained[f.Diagnosis], seed)
 		return Explained{Kind: "for " + f.Diagnosis}
-	}
+	})
 	require.NoError(t, Run(t.Context(), c))
 	c.Resume = true
 	require.NoError(t, Run(t.Context(), c))
@@ -136,12 +136,12 @@ func TestSoakStopsOnlyAtANewCause(t *testing.T) {
 			c.Run = func(context.Context, uint64, schedule.Schedule) *harness.Result {
 				return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{{Check: "freshness", Outcome: record.Failed}}}
 			}
-			c.Explain = func(_ context.Context, seed uint64, _ schedule.Schedule, _ Failure) Explained {
+			c.Explain = explainEach(func(_ context.Context, seed uint64, _ schedule.Schedule, _ Failure) Explained {
 				if seed == test.newCause {
 					return Explained{Kind: "Freeze"}
 				}
 				return Explained{Kind: "Kill"}
-			}
+			})
 
 			for _, c.Resume = range []bool{false, true} {
 				c.StopAtNewFailure(rank.ParseKnown(known), "")

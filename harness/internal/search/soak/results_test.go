@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -240,18 +241,18 @@ func TestCauseSearchStopsAtDeadline(t *testing.T) {
 			}
 			return r
 		}
-		c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ Failure) Explained {
+		c.Explain = explainEach(func(ctx context.Context, _ uint64, _ schedule.Schedule, _ Failure) Explained {
 			<-ctx.Done()
 			require.ErrorIs(t, ctx.Err(), context.DeadlineExceeded)
 			return Explained{Problem: "interrupted"}
-		}
+		})
 		began := time.Now()
 		require.NoError(t, Run(t.Context(), c))
 		require.Equal(t, 12*time.Second, time.Since(began), "the run that began after 9 s is completed")
 		require.Len(t, linesOf(t, c.Dir), 6)
 		require.Empty(t, takeCauses(linesOf(t, c.Dir)))
 
-		c.For, c.Explain = Length(15*time.Second), fakeExplain
+		c.For, c.Explain = Length(15*time.Second), explainEach(fakeExplain)
 		require.NoError(t, Run(t.Context(), c))
 		require.Equal(t, map[string]int{"freshness": 1}, takeCauses(linesOf(t, c.Dir)))
 		now, err := ReadParams(c.Dir)
@@ -294,18 +295,20 @@ func TestTimedSoakGivesHalfItsTimeToNewSchedules(t *testing.T) {
 				if test.stopsAtFirst {
 					c.Enough = func(Line) bool { return true }
 				}
-				c.Run = func(context.Context, uint64, schedule.Schedule) *harness.Result {
+				c.Run = func(_ context.Context, seed uint64, _ schedule.Schedule) *harness.Result {
 					time.Sleep(time.Second)
-					failed := record.Verdict{Check: "freshness", Outcome: record.Failed}
+					// The failures of one problem are shrunk one after the other, so it takes a problem for each worker to keep all busy.
+					diagnosis := fmt.Sprint("problem-", seed%uint64(test.workers))
+					failed := record.Verdict{Check: "freshness", Outcome: record.Failed, Diagnosis: diagnosis}
 					return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{failed}}
 				}
-				c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ Failure) Explained {
+				c.Explain = explainEach(func(ctx context.Context, _ uint64, _ schedule.Schedule, _ Failure) Explained {
 					select {
 					case <-ctx.Done():
 					case <-time.After(test.search):
 					}
 					return Explained{Kind: "Kill"}
-				}
+				})
 				require.NoError(t, Run(t.Context(), c))
 
 				s, _, err := Merge(c.Dir)

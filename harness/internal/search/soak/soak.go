@@ -10,7 +10,6 @@
 package soak
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,15 +21,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
-
-// Explanations is how many failures with the same check and problem a soak shrinks in order to find their cause. Further failures would
-// mostly have the same cause, and each costs dozens of runs.
-const Explanations = 5
 
 // Config configures a soak.
 type Config struct {
@@ -46,9 +40,10 @@ type Config struct {
 	Draw func(seed uint64) schedule.Schedule
 	// Run executes a run. If ctx ends, it must return promptly, with either its result or "not judged". It is called concurrently.
 	Run func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result
-	// Explain, if not nil, looks for the cause of a failure. It must return promptly when ctx ends, and its result is then ignored. When
-	// the time for the search is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
-	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
+	// Explain, if not nil, shrinks some failures of one run, and returns their explanations in the same order. When ctx ends, it must
+	// return promptly, with only the explanations that it has completed. When the time for the search is up, ctx's error is
+	// [context.DeadlineExceeded], possibly from the start.
+	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, failures []Failure) []Explained
 	// Save, if not nil, writes the schedule of a failure that is not shrunk because the baseline has it too. It is called once for each
 	// such problem, and returns the name of the file in Dir, or "" if it could not write the file.
 	Save func(s schedule.Schedule, r *harness.Result, failure record.Verdict) string
@@ -80,7 +75,9 @@ type runner struct {
 	mu        sync.Mutex      // guards results, the calls of Done, and the fields below
 	completed map[uint64]bool // the seeds that have a line
 	failed    map[uint64]Line // the latest line of each seed that has failed
-	explained map[problem]int // how many failures are explained or being explained
+	explained map[problem]int // how many of a problem's [Explanations] are used up
+	queue     []uint64        // the seeds that are running or may still be explained, in the order in which they began
+	taken     map[uint64]bool // the seeds that a worker has begun to explain
 	saved     map[string]bool // the problems for which Save has written a file, by savedKey
 	stops     []Line          // the lines for which Enough has returned true, and that may end the soak
 	unjudged  int             // how many runs in a row could not be judged
@@ -110,7 +107,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	defer func() { err = errors.Join(err, results.close()) }()
 	r := &runner{
 		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{},
-		explained: map[problem]int{}, saved: map[string]bool{},
+		explained: map[problem]int{}, taken: map[uint64]bool{}, saved: map[string]bool{},
 	}
 	if err := r.resume(); err != nil {
 		return err
@@ -195,9 +192,9 @@ func (r *runner) resume() error {
 			if f.File != "" {
 				r.saved[f.savedKey()] = true
 			}
-			if _, found := f.explanation(l.Explained); found && !counted[f.problem()] {
+			if e, found := f.explanation(l.Explained); found && !counted[f.problem()] {
 				counted[f.problem()] = true
-				r.explained[f.problem()]++
+				r.countExplanation(f, e)
 			}
 		}
 	}
@@ -216,11 +213,9 @@ func (r *runner) work(ctx context.Context) error {
 	for range cap(r.searchTimes) {
 		r.searchTimes <- r.timeLeft() / 2
 	}
-	// The workers change these maps.
-	completed, failed := maps.Clone(r.completed), maps.Clone(r.failed)
-	for _, seed := range slices.Sorted(maps.Keys(failed)) {
-		workers.Go(func() error { return r.explain(groupCtx, failed[seed]) })
-	}
+	completed := maps.Clone(r.completed) // the workers change that map
+	r.queue = slices.Sorted(maps.Keys(r.failed))
+	workers.Go(func() error { return r.explainQueue(groupCtx, workers) })
 	over := func() bool { return groupCtx.Err() != nil || r.For > 0 && r.timeLeft() <= 0 }
 	for i := range r.Seeds() {
 		seed := r.firstSeed() + uint64(i)*r.Shard.count()
@@ -230,40 +225,18 @@ func (r *runner) work(ctx context.Context) error {
 		if completed[seed] {
 			continue
 		}
+		r.enqueue(seed)
 		workers.Go(func() error {
 			if over() { // the soak may have ended while this run waited for a worker
 				return nil
 			}
-			return r.runSeed(groupCtx, seed)
+			if err := r.runSeed(groupCtx, seed); err != nil {
+				return err
+			}
+			return r.explainQueue(groupCtx, workers)
 		})
 	}
 	return workers.Wait()
-}
-
-// withDeadline returns the context for a search for causes, which also ends when the time of the soak is over. While there are seeds to
-// run, it ends as soon as the worker has spent half of the soak's time on searches. Otherwise a short soak of a faulty manager would shrink
-// its first failures, and run nothing else. The caller must call the returned function exactly once.
-func (r *runner) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	if r.For == 0 {
-		return context.WithCancel(ctx)
-	}
-	if !r.hasRunsLeft() {
-		return context.WithTimeout(ctx, r.timeLeft())
-	}
-	searchTime := <-r.searchTimes
-	end := time.Now().Add(searchTime)
-	ctx, cancel := context.WithTimeout(ctx, min(searchTime, r.timeLeft()))
-	return ctx, func() {
-		cancel()
-		r.searchTimes <- time.Until(end)
-	}
-}
-
-// hasRunsLeft reports whether some seed has no result yet, and Enough has not ended the soak.
-func (r *runner) hasRunsLeft() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.stops) == 0 && len(r.completed) < r.Seeds()
 }
 
 // timeLeft returns how much longer a soak with a time limit may run.
@@ -272,7 +245,7 @@ func (r *runner) timeLeft() time.Duration { return time.Duration(r.For) - r.elap
 // elapsed returns the soak's total running time, across resumes.
 func (r *runner) elapsed() time.Duration { return r.priorElapsed + time.Since(r.start) }
 
-// runSeed runs a seed, and explains its failures.
+// runSeed runs a seed, and writes its line.
 func (r *runner) runSeed(ctx context.Context, seed uint64) error {
 	s := r.Draw(seed)
 	result := r.Run(ctx, seed, s)
@@ -284,10 +257,7 @@ func (r *runner) runSeed(ctx context.Context, seed uint64) error {
 	if err := r.write(l); err != nil {
 		return err
 	}
-	if err := r.report(l); err != nil {
-		return err
-	}
-	return r.explain(ctx, l)
+	return r.report(l)
 }
 
 // write appends a line to the results file, stamped with the soak's running time.
@@ -321,50 +291,4 @@ func (r *runner) report(l Line) error {
 		return fmt.Errorf("%w (%d); the last cause: %s", ErrHopeless, maxUnjudged, l.Cause)
 	}
 	return nil
-}
-
-// explain looks for the causes of a line's failures, and appends a second copy of the line that includes them. If ctx ends or the time for
-// the search runs out first, the search is left for a later resume.
-func (r *runner) explain(ctx context.Context, l Line) error {
-	deadlineCtx, cancel := r.withDeadline(ctx)
-	defer cancel()
-	before := len(l.Explained)
-	tried := slices.Clone(l.Explained)
-	for _, f := range l.Failed {
-		_, found := f.explanation(tried)
-		isDue := !found && f.canBeShrunk() && l.Outcome == record.Failed
-		if !isDue || ctx.Err() != nil || !r.shouldExplain(f.problem()) {
-			continue
-		}
-		e := r.explainFailure(deadlineCtx, l.Seed, f)
-		tried = append(tried, e)
-		if deadlineCtx.Err() == nil {
-			l.Explained = append(l.Explained, e)
-		}
-	}
-	if len(l.Explained) == before {
-		return nil
-	}
-	return r.write(l)
-}
-
-// explainFailure looks for the cause of one failure.
-func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) Explained {
-	e := r.Explain(ctx, seed, r.Draw(seed), f)
-	e.Diagnosis = cmp.Or(f.Diagnosis, rank.Undiagnosed)
-	e.Rule = f.problem().rule
-	e.Check = f.Check
-	return e
-}
-
-// shouldExplain reports whether a problem's failure should be explained, and counts it. With Enough, failures are explained only after
-// a line has stopped the runs.
-func (r *runner) shouldExplain(p problem) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.Explain == nil || r.explained[p] >= Explanations || r.Enough != nil && len(r.stops) == 0 {
-		return false
-	}
-	r.explained[p]++
-	return true
 }

@@ -65,11 +65,25 @@ func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, f Failure)
 	}
 }
 
+// explainEach returns a [Config.Explain] that calls explain for each failure, until ctx ends.
+func explainEach(
+	explain func(context.Context, uint64, schedule.Schedule, Failure) Explained,
+) func(context.Context, uint64, schedule.Schedule, []Failure) []Explained {
+	return func(ctx context.Context, seed uint64, s schedule.Schedule, failures []Failure) (all []Explained) {
+		for _, f := range failures {
+			if e := explain(ctx, seed, s, f); ctx.Err() == nil {
+				all = append(all, e)
+			}
+		}
+		return all
+	}
+}
+
 // testConfig returns the configuration of a soak of 300 fake runs, which writes to dir.
 func testConfig(dir string) Config {
 	return Config{
 		Params: Params{Version: Version, First: 1, Last: 300, Engine: "virtual", Manager: "mine"}, Dir: dir, Workers: 3,
-		Draw: fakeDraw, Run: fakeRun, Explain: fakeExplain,
+		Draw: fakeDraw, Run: fakeRun, Explain: explainEach(fakeExplain),
 	}
 }
 
@@ -102,8 +116,8 @@ func mergedJSON(t *testing.T, dirs ...string) string {
 	return string(text)
 }
 
-// takeCauses removes the explanations from lines, and returns how many there were for each check. Tests can compare only those counts,
-// because a soak explains its first failures, and the order in which runs end varies.
+// takeCauses removes the explanations from lines, and returns how many there were for each check. An interrupted soak may explain
+// other failures than an uninterrupted one, but as many.
 func takeCauses(lines map[uint64]Line) map[string]int {
 	counts := map[string]int{}
 	for seed, l := range lines {
@@ -130,7 +144,6 @@ func runUnsharded(t *testing.T) (dir string) {
 func TestSoakResultsIndependentOfWorkerCount(t *testing.T) {
 	want := linesOf(t, runUnsharded(t))
 	require.Len(t, want, 300)
-	require.Equal(t, wantCauses, takeCauses(want))
 	outcomes := map[record.Outcome]int{}
 	for _, l := range want {
 		outcomes[l.Outcome]++
@@ -141,10 +154,9 @@ func TestSoakResultsIndependentOfWorkerCount(t *testing.T) {
 		c := testConfig(other)
 		c.Workers = workers
 		require.NoError(t, Run(t.Context(), c))
-		got := linesOf(t, other)
-		require.Equal(t, wantCauses, takeCauses(got))
-		require.Equal(t, want, got)
+		require.Equal(t, want, linesOf(t, other))
 	}
+	require.Equal(t, wantCauses, takeCauses(want))
 }
 
 func TestFirstFailuresPerCheckAreExplained(t *testing.T) {
@@ -246,12 +258,12 @@ func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) 
 		}
 		return fakeRun(ctx, seed, s)
 	}
-	c.Explain = func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained {
+	c.Explain = explainEach(func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained {
 		if end(); ctx.Err() != nil {
 			return Explained{Problem: "interrupted"}
 		}
 		return fakeExplain(ctx, seed, s, f)
-	}
+	})
 	return c, ctx
 }
 
@@ -278,10 +290,10 @@ func TestFailureSurvivesInterruptedCauseSearch(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	c := testConfig(dir)
-	c.Explain = func(context.Context, uint64, schedule.Schedule, Failure) Explained {
+	c.Explain = explainEach(func(context.Context, uint64, schedule.Schedule, Failure) Explained {
 		cancel()
 		return Explained{Problem: "interrupted"}
-	}
+	})
 	require.NoError(t, Run(ctx, c))
 	s, _, err := Merge(dir)
 	require.NoError(t, err)
