@@ -1,9 +1,14 @@
 package soak
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
+	"os"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
@@ -45,15 +50,46 @@ func (s *Summary) keepAdvice() (all []advice) {
 	if !folder.RunsFailures() {
 		firstStep = fmt.Sprintf("add Schedules: %q to the scenarios.Options in main_test.go, and then ", workspace.FailuresDir)
 	}
+	commands := map[string]string{} // by the hash of the schedule, so that problems with the same schedule share one test
 	for _, p := range problems.OfSoak(s.Results()) {
 		runsFile := func(c failureCase) bool {
 			return c.group.againFromFile != "" && c.group.againFromFile == p.Verdict.Again
 		}
-		if i := slices.IndexFunc(s.cases, runsFile); i >= 0 {
-			file := shell.Quote(filepath.Join(s.cases[i].dir, s.cases[i].group.File))
-			text := fmt.Sprintf("To keep %s as a regression test, %srun:", rank.FullName(p.Verdict), firstStep)
-			all = append(all, advice{text, []string{fmt.Sprintf("mkdir -p %s && cp %s %[1]s/", workspace.FailuresDir, file)}})
+		i := slices.IndexFunc(s.cases, runsFile)
+		if i < 0 {
+			continue
 		}
+		file := filepath.Join(s.cases[i].dir, s.cases[i].group.File)
+		hash, err := scheduleHash(file)
+		if err != nil {
+			continue // a test could not read the file either
+		}
+		commands[hash] = cmp.Or(commands[hash], keepCommand(file, hash))
+		text := fmt.Sprintf("To keep %s as a regression test, %srun:", rank.FullName(p.Verdict), firstStep)
+		all = append(all, advice{text, []string{commands[hash]}})
 	}
 	return all
+}
+
+// keepCommand returns the command that copies a schedule's file to the regression tests. Two soaks can save different schedules under the
+// same name, so the name of the copy ends in the schedule's hash. The flag -n protects a copy that the user has edited since.
+func keepCommand(file, hash string) string {
+	name := strings.TrimSuffix(filepath.Base(file), ".txt") + "-" + hash + ".txt"
+	return shell.Line("mkdir", "-p", workspace.FailuresDir) + " && " + shell.Line("cp", "-n", file, path.Join(workspace.FailuresDir, name))
+}
+
+// scheduleHash returns a short hash of the schedule in a file. It ignores the comments and the failing check, since they describe a result
+// and do not affect the run.
+func scheduleHash(file string) (string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	s, err := schedule.Parse(string(text))
+	if err != nil {
+		return "", err
+	}
+	s.About = nil
+	s.Run.Fails = ""
+	return fmt.Sprintf("%.4x", sha256.Sum256([]byte(s.String()))), nil
 }
