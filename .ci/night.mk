@@ -5,7 +5,7 @@
 
 # These steps only compute, and run at the lowest priority. None may depend on real time.
 COMPUTING += test-scenarios     # a mistake that shows late or with another seed
-COMPUTING += test-benchmark     # a benchmark that misjudges one kind of client
+COMPUTING += test-benchmark     # a recovery time that is wrong with another seed
 COMPUTING += test-pairs         # a second fault that excuses or weakens the first
 COMPUTING += test-properties    # a wrong verdict on a client whose timing is not ours
 COMPUTING += test-good-managers # a wrong verdict on a good manager, with another workload or seed
@@ -50,7 +50,7 @@ test-scenarios: ## the other tests of the scenarios, with several seeds and full
 	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|TestSecondFault|TestBenchAgrees|Property$$|InRealTime$$' -all -seed $(SEED)
 	go test -count 1 -timeout 3h ./harness/virtual ./harness/cli/internal/attend -all
 
-test-benchmark: ## each case of the benchmark with every built-in client, compared with a schedule
+test-benchmark: ## each case of the benchmark, compared with a watcher's own log
 	go test -count 1 -timeout 3h ./scenarios -run TestBenchAgrees -all -seed $(SEED)
 
 test-pairs: ## flawed clients under a long fault that they fail, with each kind of fault beside it; and all pairs that hold one operation

@@ -145,9 +145,9 @@ func resemblesName(s string) bool {
 		slices.ContainsFunc(allNames, func(name string) bool { return len(s) <= len(name)+1 && text.EditDistance(lower, name) <= 1 })
 }
 
-// isCause reports whether the entry has the form "check: cause", where the cause is free text, such as the fault to which a soak has shrunk
+// IsCause reports whether the entry has the form "check: cause", where the cause is free text, such as the fault to which a soak has shrunk
 // a failure.
-func (e KnownEntry) isCause() bool { return slices.Contains(checks, e.Scope) && !resemblesName(e.Name) }
+func (e KnownEntry) IsCause() bool { return slices.Contains(checks, e.Scope) && !resemblesName(e.Name) }
 
 // isOfCheck reports whether the entry's scope is a check, as opposed to a scenario. That is ambiguous if a requirement and a scenario have
 // the same name. Followed by a diagnosis, such a name means the scenario. Followed by a rule, it means the requirement, except for "calm",
@@ -159,7 +159,7 @@ func (e KnownEntry) isOfCheck() bool {
 
 	isRule := slices.Contains(rules, e.Name) && e.Scope != runstate.Calm.String()
 	isOfRequirement := slices.Contains(checks, e.Scope) && (isRule || e.Name == Undiagnosed)
-	return slices.Contains(recordChecks, e.Scope) || e.isCause() || isOfRequirement
+	return slices.Contains(recordChecks, e.Scope) || e.IsCause() || isOfRequirement
 }
 
 // IsOfScenario reports whether the entry applies only to a scenario or a schedule, and so never to a soak.
@@ -187,7 +187,7 @@ func (e KnownEntry) Validate(scenarios []string) error {
 		return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("problem", e.Name, problems))
 	case e.Scope == "" && !isName:
 		return fmt.Errorf("%.100q names no failure; want a problem or a check; %s", e.Name, suggest.Offer(e.Name, allNames))
-	case e.Scope == "" || e.isCause():
+	case e.Scope == "" || e.IsCause():
 		return nil
 	case e.isOfCheck() && !e.IsProblem():
 		return fmt.Errorf("%s: %w", e.Scope, suggest.Unknown("problem", e.Name, problems))

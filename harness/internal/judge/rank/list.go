@@ -84,7 +84,7 @@ func ProposeKnown(failures []Failure) (entries KnownList) {
 	for _, f := range failures {
 		e := NarrowestEntry(f.Verdict)
 		// An entry such as "no crash: crash in main.load" is narrow enough without a scenario.
-		if len(scenarios[e]) <= maxScenarios && !e.isCause() {
+		if len(scenarios[e]) <= maxScenarios && !e.IsCause() {
 			e = KnownEntry{Scope: f.Scenario, Check: e.Scope, Name: e.Name}
 		}
 		if !f.Known && !slices.Contains(entries, e) {

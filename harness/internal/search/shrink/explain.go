@@ -165,8 +165,7 @@ func restedBySchedule(s schedule.Schedule, rec *record.Record, rest record.LoadP
 func kindOf(rec *record.Record, f record.Fault) string {
 	var roles []string
 	for _, m := range f.On {
-		// Use the role from just before the fault, because the fault itself may change it.
-		if role := roleOf(rec, f.Scope.Cluster, m, f.From-1); !slices.Contains(roles, role) {
+		if role := rec.RoleBefore(f, m); !slices.Contains(roles, role) {
 			roles = append(roles, role)
 		}
 	}
@@ -178,26 +177,6 @@ func kindOf(rec *record.Record, f record.Fault) string {
 		return f.Name + " on " + roles[0]
 	}
 	return f.Name + " of " + strings.Join(roles, ", ")
-}
-
-// roleOf returns a member's role at an instant.
-func roleOf(rec *record.Record, cluster, member string, at time.Duration) string {
-	watched := slices.Contains(rec.WatchedAt(cluster, at), member)
-	leader := rec.LeaderAt(cluster, at)
-	c, _ := rec.Cluster(cluster)
-	switch {
-	case len(c.Members) == 1:
-		return "the only member"
-	case watched && leader == member:
-		return "the watched leader"
-	case watched:
-		return "the watched member"
-	case leader == member:
-		return "the leader"
-	case leader == "":
-		return "a member"
-	}
-	return "a follower"
 }
 
 // tenths formats a duration to a tenth of a second.

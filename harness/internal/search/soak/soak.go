@@ -5,8 +5,8 @@
 //	                                │          ▲
 //	                                └─ failed ─┘ shrunk, with its cause: one more line
 //
-// A result depends only on its seed. It does not matter how many workers there are, how the seeds are split across machines (see [Shard]),
-// or whether the soak was interrupted: it reads its lines and runs the missing seeds.
+// A seed has the same schedule however many workers there are, and however the seeds are split across machines (see [Shard]). A soak that
+// was interrupted reads its lines, and runs the missing seeds.
 package soak
 
 import (
