@@ -194,6 +194,40 @@ func TestRestoreAfterLostQuorumSkipsNoEvent(t *testing.T) {
 	})
 }
 
+// A stream leaves its isolated member just after the other members have frozen, when their last probe still counts as recent. The cluster
+// is then restored, and reuses the revisions that the stream was going to skip.
+func TestRestoreAfterFailedMoveSkipsNoEvent(t *testing.T) {
+	runQuietClient(t, func(t *testing.T, c *quietClient) {
+		c.etcd.Inject(fault.Backup(c.etcd.Cluster()))
+		time.Sleep(11 * time.Second)
+		others := []*harness.Member{c.etcd.Cluster().Followers()[1], c.etcd.Leader()}
+
+		heals := []func(){c.etcd.Inject(fault.Isolate(c.member))}
+		time.Sleep(2 * time.Second)
+		for _, m := range others {
+			heals = append(heals, c.etcd.Inject(fault.Freeze(m)))
+		}
+		time.Sleep(6 * time.Second)
+
+		healNetwork := c.etcd.Inject(fault.BlackholeManager(c.etcd.Cluster(), 1))
+		for _, heal := range heals {
+			heal()
+		}
+		c.etcd.Inject(fault.Restore(c.etcd.Cluster()))
+		c.etcd.Put(ownerKey, "restored")
+		for range 20 * busyRate {
+			c.etcd.Put("/elsewhere", "x")
+		}
+		for _, m := range others {
+			c.etcd.Inject(fault.Blackhole(m)) // the other stream cannot repair the view
+		}
+		healNetwork()
+
+		time.Sleep(20 * time.Second)
+		require.Equal(t, "restored", c.view().Services[ownerKey].Value)
+	})
+}
+
 // Progress responses overtake an event on both watched members, which then end their streams. Probes are so rare that the last one
 // still counts as recent, so only the end of both streams shows that the quorum is lost.
 func TestLostQuorumSkipsNoOvertakenEvent(t *testing.T) {

@@ -64,6 +64,9 @@ func (r *reader) run(ctx context.Context) {
 			break
 		}
 		r.handleError(m, err)
+		if lasted == 0 {
+			r.cancelSkip()
+		}
 		// If the revision to resume from is compacted, the member works and can be read right away. If even a fresh snapshot's revision is
 		// compacted, back off to avoid a tight loop of reads.
 		if resumed && errors.As(err, new(*CompactedError)) {
