@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
 func TestCostOnHealthyCluster(t *testing.T) {
@@ -43,6 +44,17 @@ func TestMoveCostsOneLogin(t *testing.T) {
 	moves := watchdog.pings.Load()
 	require.Positive(t, moves)
 	require.LessOrEqual(t, watchdog.logins.Load(), 1+watchdog.reads.Load()+moves, "the client logs in, and so does each new watch")
+}
+
+func TestLostQuorumCostsFewLogins(t *testing.T) {
+	outage, err := schedule.Parse("cluster alpha 3 auth; 5s for 60s LoseQuorum(alpha)")
+	require.NoError(t, err)
+	var m meter
+	c := candidate("watchdog", runWatchdog)
+	c.Client = m.configure
+	result := execute(t, outage.Scenario("no-quorum"), c)
+	require.Equal(t, record.Passed, result.Outcome, result)
+	require.Less(t, m.logins.Load(), int64(20), "at most one for each idle timeout, and a few for the start and the end")
 }
 
 func TestChangedPasswordCostsFewLogins(t *testing.T) {

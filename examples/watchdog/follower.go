@@ -24,6 +24,7 @@ const (
 	idleTimeout      = 10 * time.Second
 	progressInterval = 3 * time.Second
 	retryPause       = time.Second
+	loginWait        = time.Second
 )
 
 var (
@@ -105,16 +106,11 @@ func (f *Follower) followUntilMove(ctx context.Context, idle *time.Timer) error 
 
 // readAndWatch reads the keys unless they were read before a move, and then watches them.
 func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
-	ctx = clientv3.WithRequireLeader(ctx)
 	watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(member), f.Client)
 	defer watcher.Close()
 
 	if f.revision.Load() == 0 {
-		// This opens the watch's stream, for which clientv3 logs in. The read needs that new token, because a cluster that was restored
-		// from a backup lets a request with an older token hang.
-		if err := watcher.RequestProgress(ctx); err != nil {
-			return err
-		}
+		logIn(ctx, watcher)
 		kv := clientv3.NewKVFromKVClient(pb.NewKVClient(member), f.Client)
 		list, err := kv.Get(ctx, f.Prefix, clientv3.WithPrefix())
 		if err != nil {
@@ -128,11 +124,19 @@ func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, id
 	return f.watch(ctx, watcher, idle)
 }
 
+// logIn renews the client's token, because a cluster that was restored from a backup lets a request with an older token hang. It does so by
+// opening the stream that the watch will use, for which clientv3 logs in. It waits only briefly, since the login may go to a hung member.
+func logIn(ctx context.Context, watcher clientv3.Watcher) {
+	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), loginWait)
+	defer cancel()
+	_ = watcher.RequestProgress(ctx) // the read or the watch reports any error that matters
+}
+
 // watch delivers the changes after f.revision, until the watch fails or ctx ends. Each response resets the idle timer.
 func (f *Follower) watch(ctx context.Context, watcher clientv3.Watcher, idle *time.Timer) error {
 	var progress sync.WaitGroup
 	defer progress.Wait()
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 
 	// etcd answers no progress request for a watch of a future revision, so on a quiet cluster the idle timer would fire. The watch
