@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -54,4 +55,15 @@ func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
 	require.Len(t, r.Record.Closings, 1, "the rival's")
 	require.Len(t, r.Record.Others, 1)
 	require.Less(t, r.Record.ManagerClosed, r.Record.Faults[0].To, "the fault was in force")
+}
+
+// The compaction must wait for the slow disk, and the watch gets no events meanwhile. A progress response would then claim events that the watch
+// never gets, and the run could not be judged.
+func TestWatchBehindACompactionGetsNoProgress(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	r := runFollower(t, scenarios.Reference(), "watch alpha/follower; 5s for 20s SlowDisk(alpha/leader, 800ms); "+
+		"8s CompactWatch(alpha, 1, Watch)")
+	require.Equal(t, record.Passed, r.Outcome, r)
 }

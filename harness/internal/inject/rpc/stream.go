@@ -32,6 +32,7 @@ type stream struct {
 	pending []*pb.WatchCreateRequest // the create requests that etcd has not answered yet, in order
 	open    map[int64]*Watch         // by watch ID
 	muted   []int64                  // the watches that a fault has cancelled, although etcd still serves them
+	behind  int                      // how many muted watches have not got their cancellation yet
 }
 
 // Watch is an open watch of a manager.
@@ -148,7 +149,7 @@ func (s *stream) send(m any) error {
 }
 
 // track updates the list of open watches from a response that creates or cancels one. For any other response on an open watch, it returns
-// that watch. muted means that the response must be dropped, because a fault has cancelled its watch.
+// that watch. muted means that the response must be dropped, because a fault has hit its watch.
 func (s *stream) track(response *pb.WatchResponse) (w *Watch, muted bool) {
 	r, id := s.requests, response.GetWatchId()
 	r.mu.Lock()
@@ -163,6 +164,8 @@ func (s *stream) track(response *pb.WatchResponse) (w *Watch, muted bool) {
 			s.muted = slices.DeleteFunc(s.muted, func(other int64) bool { return other == id })
 		}
 		s.pending = s.pending[1:]
+	case id == allWatches && !response.GetCreated():
+		return nil, s.behind > 0 // etcd answers no progress request while a watch of the stream is behind
 	case w == nil:
 		return nil, slices.Contains(s.muted, id) && !response.GetCanceled()
 	case response.GetCanceled():
@@ -201,7 +204,14 @@ func (w *Watch) Compact(ctx context.Context) error {
 	r.mu.Lock()
 	w.remove()
 	s.muted = append(s.muted, id)
+	s.behind++
 	r.mu.Unlock()
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		s.behind--
+	}()
+
 	revision, err := r.Compact(ctx)
 	if err != nil {
 		w.End() // otherwise the muted watch would stay silent forever
