@@ -54,7 +54,7 @@ type faultOnRole struct {
 	fault string // the fault with roles in place of members, such as "SlowDisk(alpha/the leader, 2s)"
 }
 
-// anyLength is the length that a fault has passed for if a longer one would show nothing more.
+// anyLength stands for the length of a fault that has tested the failover in full. Such a fault covers those of any length.
 const anyLength time.Duration = math.MaxInt64
 
 // add notes that a part from [schedule.Schedule.FaultsAlone] has passed. rec is the record of that rerun.

@@ -109,6 +109,7 @@ func TestSoakWithholdsEventsOnlyIfTheClientCanNotice(t *testing.T) {
 		faults := s.space().Faults
 		require.Equal(t, c.want, slices.Contains(faults, "WithholdEvents"), name)
 		require.Equal(t, c.want, slices.Contains(faults, "SilenceWatch"), name)
+		require.Equal(t, c.want, slices.Contains(faults, "DelayWatch"), name)
 		require.Contains(t, faults, "HangDisk")
 	}
 }

@@ -25,7 +25,7 @@ func TestWhyNamesWhatEarlierRulesLacked(t *testing.T) {
 
 	var out strings.Builder
 	printWhy(&out, r)
-	require.Contains(t, out.String(), "  no-require-leader needs watchedMemberWasCutOff\n  stale-watch fits\n")
+	require.Contains(t, out.String(), "  withheld-events needs watchedMemberWithheldEvents\n  stale-watch fits\n")
 
 	var all totals
 	require.Empty(t, all.add(r, true))

@@ -111,7 +111,7 @@ var All = []Kind{
 	{Name: "DelayCache", Arguments: "MANAGER RESOURCE DELAY", Word: "slow"},
 	{Name: "DelayClients", Arguments: "MEMBER DELAY", Traits: Local, Word: "slow", Weight: 4},
 	{Name: "DelayManager", Arguments: "CLUSTER MANAGER DELAY", Word: "slow", Weight: 2},
-	{Name: "DelayWatch", Arguments: "MEMBER DELAY", Traits: Watches | Local, Word: "slow", Weight: 4},
+	{Name: "DelayWatch", Arguments: "MEMBER DELAY", Traits: Watches | Local | Withholds, Word: "slow", Weight: 4},
 	{Name: "DeleteAfterWrite", Arguments: "MANAGER POSITION", Traits: Once},
 	{Name: "DeleteKeys", Arguments: "CLUSTER", Traits: Once, Weight: 2},
 	{Name: "DeleteParent", Arguments: "CLUSTER", Traits: Once},
