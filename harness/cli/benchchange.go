@@ -26,10 +26,10 @@ func (s *series) change() string {
 	before, after := s.baseline.Summary(), s.Summary()
 	difference := significantDifference(before, after)
 	switch leftOut := before.Broken + after.Broken; {
+	case len(s.Measured) < minRunsToCompare:
+		return fmt.Sprintf("? (needs %d runs)", minRunsToCompare)
 	case leftOut > 0:
 		return fmt.Sprintf("%s (%s left out)", cmp.Or(difference, "?"), format.Plural(leftOut, "run", "runs"))
-	case len(after.Took) < minRunsToCompare:
-		return fmt.Sprintf("? (needs %d runs)", minRunsToCompare)
 	}
 	return cmp.Or(difference, "~")
 }
@@ -52,11 +52,16 @@ func significantDifference(before, after bench.Summary) string {
 	newMedian, _ := after.Took.Quantile(0.5)
 	hasMedians := max(oldMedian, newMedian) != bench.Never
 	delta := (newMedian - oldMedian).Round(time.Millisecond)
+	// A gain must not hide runs that stopped recovering, even if they are too few to be significant.
+	caveat := ""
+	if after.Never > before.Never {
+		caveat = fmt.Sprintf(" (NEVER %d to %d)", before.Never, after.Never)
+	}
 	switch {
 	case shift < 0 && hasMedians && delta < 0:
-		return "-" + record.Stamp(-delta)
+		return "-" + record.Stamp(-delta) + caveat
 	case shift < 0:
-		return "faster"
+		return "faster" + caveat
 	case hasMedians && delta > 0:
 		return "+" + record.Stamp(delta)
 	}

@@ -71,8 +71,17 @@ func TestChangeShowsOnlySignificantDifferences(t *testing.T) {
 			times(100, 9), append(times(90, 1), times(10, neverRun)...), "recovers less often", "recovers more often",
 		},
 
-		"3 runs":       {times(3, neverRun), runs{1, 2, 3}, "? (needs 4 runs)", "? (needs 4 runs)"},
-		"3 equal runs": {times(3, 1), times(3, 1), "? (needs 4 runs)", "? (needs 4 runs)"},
+		"faster but sometimes stuck": {
+			times(20, 9), append(times(16, 1), times(4, neverRun)...), "-8.000s (NEVER 0 to 4)", "+8.000s",
+		},
+		"faster, stuck and crashed": {
+			times(20, 9), append(times(18, 1), neverRun, crashedRun), "-8.000s (NEVER 0 to 1) (1 run left out)", "+8.000s (1 run left out)",
+		},
+
+		"3 runs with a crash": {times(3, 9), runs{1, 1, crashedRun}, "? (needs 4 runs)", "? (needs 4 runs)"},
+		"1 run that crashes":  {runs{crashedRun}, runs{crashedRun}, "? (needs 4 runs)", "? (needs 4 runs)"},
+		"3 runs":              {times(3, neverRun), runs{1, 2, 3}, "? (needs 4 runs)", "? (needs 4 runs)"},
+		"3 equal runs":        {times(3, 1), times(3, 1), "? (needs 4 runs)", "? (needs 4 runs)"},
 
 		"equal but for a crash": {times(10, 1), append(times(9, 1), crashedRun), "? (1 run left out)", "? (1 run left out)"},
 		"slow runs crash":       {times(10, 1, 9), times(10, 1, crashedRun), "? (10 runs left out)", "? (10 runs left out)"},
