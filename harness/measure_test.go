@@ -127,42 +127,82 @@ func TestStaleEndLeavesTheLastFaultWithoutATime(t *testing.T) {
 	})
 }
 
-// The manager is a leader, and has a second lock that it takes only once.
-func TestBenchMeasuresEachLockInUse(t *testing.T) {
+// A turn is one use of a lock. The manager holds the lock for holds, or until it loses it, and then pauses.
+type turn struct{ holds, pause time.Duration }
+
+// The instances of the manager share a list of turns for one lock, and leave that lock alone when the list is used up.
+func TestBenchMeasuresEachLockThatNeedsAnOwner(t *testing.T) {
+	const s, forever = time.Second, time.Hour
 	cases := bench.Cases()
 	outage := cases[slices.IndexFunc(cases, func(c bench.Case) bool { return c.Name == "long-outage" })]
+	killed := bench.Case{Name: "killed", Fault: "Kill(alpha/leader)"}
+	lost := bench.Case{Name: "lost", Fault: "LoseLease(alpha)"}
+
 	for name, c := range map[string]struct {
-		fault    bench.Case
-		holdsFor time.Duration
-		recovers bool
+		fault bench.Case
+		turns []turn
+		// leads means that the manager also keeps a leader's lock.
+		leads bool
+		want  string
 	}{
-		"a lost lock needs a new owner":   {bench.Case{Name: "lost", Fault: "LoseLease(alpha)"}, time.Hour, false},
-		"a lock for the start stays free": {outage, 5 * time.Second, true},
+		"a lost lock needs a new owner":         {lost, []turn{{forever, 0}}, true, "never"},
+		"so does one that was free before":      {lost, []turn{{s, 3 * s}, {0, 3 * s}, {forever, 0}}, true, "never"},
+		"a leader steps down in an outage":      {outage, []turn{{20 * s, 0}}, true, "never"},
+		"a lock for the start stays free":       {outage, []turn{{5 * s, 0}}, true, "recovers"},
+		"the last migration ends in an outage":  {outage, []turn{{9 * s, 0}, {9 * s, 0}}, true, "recovers"},
+		"the last migration ends after a crash": {killed, []turn{{12 * s, 0}, {18 * s, 0}}, true, "recovers"},
+		"the only lock guards frequent jobs":    {killed, slices.Repeat([]turn{{s, 0}}, 300), false, "recovers"},
+		"the only lock's frequent jobs stop":    {outage, slices.Repeat([]turn{{s, 0}}, 10), false, "never"},
+		"the only lock guards rare jobs":        {killed, slices.Repeat([]turn{{s, 10 * s}}, 60), false, "unmeasured"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.SkipIfShort(t)
 			leader := harness.Lock{Subject: harness.Subject{Name: "leader"}, Prefix: "/leader/"}
-			second := harness.Lock{Subject: harness.Subject{Name: "second"}, Prefix: "/second/"}
+			locks := []harness.Lock{{Subject: harness.Subject{Name: "second"}, Prefix: "/second/"}}
+			if c.leads {
+				locks = append(locks, leader)
+			}
 			load := harness.Writes(map[string]string{"/counter": "{n}"})
-			load.SetLocks(leader, second)
+			load.SetLocks(locks...)
 
-			var wasTaken atomic.Bool
-			ownBoth := func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
+			var taken atomic.Int64
+			ownAll := func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
 				if l.Subject == leader.Subject {
 					return own(ctx, client, l, owns)
 				}
-				if wasTaken.Swap(true) {
+				i := int(taken.Add(1)) - 1
+				if i >= len(c.turns) {
 					return nil
 				}
-				holding, cancel := context.WithTimeout(ctx, c.holdsFor)
-				defer cancel()
-				return own(holding, client, l, owns)
+				return c.turns[i].take(ctx, client, l, owns)
 			}
 
-			candidate := harness.NewOwner("two-locks", harness.Mirror{Own: ownBoth}, load)
+			candidate := harness.NewOwner("locks", harness.Mirror{Own: ownAll}, load)
+			candidate.Client = harness.RecommendedSettings
 			m := bench.Measure(t.Context(), virtual.New(t, 1), c.fault, candidate, bench.Options{Seed: 1})
+			if c.want == "unmeasured" {
+				require.Contains(t, m.Failure, "leaves all its locks free")
+				require.True(t, m.NotJudged)
+				return
+			}
 			require.Empty(t, m.Failure)
-			require.Equal(t, c.recovers, m.Took >= 0, "%+v", m)
+			require.Equal(t, c.want == "never", m.Took < 0, "%+v", m)
 		})
 	}
+}
+
+func (u turn) take(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
+	holding, cancel := context.WithCancel(ctx)
+	defer cancel()
+	err := own(holding, client, l, func(isOwner bool) {
+		owns(isOwner)
+		if isOwner {
+			time.AfterFunc(u.holds, cancel)
+		}
+	})
+	select {
+	case <-time.After(u.pause):
+	case <-ctx.Done():
+	}
+	return err
 }

@@ -11,12 +11,18 @@ import (
 )
 
 // A fault begins at 20 s, and the measurement ends at 60 s. The manager keeps testLock throughout, and each history adds another lock.
-func TestEachLockInUseNeedsItsOwnOwner(t *testing.T) {
+func TestEachLockThatWasLostNeedsItsOwnOwner(t *testing.T) {
 	lease := int64(1)
-	other := func(from, to float64) event {
+	const otherKey = "/locks/other/key"
+	hasKey := func(from, to float64) event {
 		lease++
-		return all(owns("alpha", lease, from, to), otherLock, held("alpha", lease, from, to))
+		return all(held("alpha", lease, from, to), func(r *record.Record) { r.Holdings[len(r.Holdings)-1].Key = otherKey })
 	}
+	claims := func(from, to float64) event {
+		return all(owns("alpha", lease, from, to), otherLock, underKey(otherKey))
+	}
+	other := func(from, to float64) event { return all(hasKey(from, to), claims(from, to)) }
+	lockNamed := func(name string) event { return func(r *record.Record) { r.Owned[len(r.Owned)-1].Lock.Name = name } }
 	jobs := func(until, every float64) (events event) {
 		events = all()
 		for from := 1.0; from < until; from += every {
@@ -29,16 +35,20 @@ func TestEachLockInUseNeedsItsOwnOwner(t *testing.T) {
 		history event
 		want    time.Duration
 	}{
-		"has no time if the other lock stays vacant":         {other(1, 21), -1},
-		"measures until the other lock has an owner again":   {all(other(1, 21), other(27, never)), at(7)},
-		"has no time if the other lock's frequent jobs stop": {jobs(20, 1), -1},
-		"accepts frequent jobs that go on":                   {jobs(60, 1), 0},
-		"ignores a lock that was needed only at the start":   {other(1, 2), 0},
-		"ignores a lock that is free between its rare jobs":  {jobs(60, 10), 0},
-		"ignores a lock that nobody has tried to take":       {all(), 0},
+		"has no time if the other lock stays vacant":        {other(1, 21), -1},
+		"measures until the other lock has an owner again":  {all(other(1, 21), other(27, never)), at(7)},
+		"has no time if a job loses the other lock":         {all(jobs(10, 5), hasKey(15, 21), claims(15, 21.1)), -1},
+		"has no time if a waiter never gets the other lock": {all(other(1, 2), hasKey(30, never)), -1},
+		"ignores a lock whose jobs have ended":              {jobs(20, 1), 0},
+		"accepts frequent jobs that go on":                  {jobs(60, 1), 0},
+		"ignores a lock that was needed only at the start":  {other(1, 2), 0},
+		"ignores a lock that is free between its rare jobs": {jobs(60, 10), 0},
+		"ignores a lock whose first job follows the fault":  {all(hasKey(1, 2), claims(1, 2), lockNamed("migration"), other(30, 31)), 0},
+		"ignores a lock that nobody has tried to take":      {all(), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := ongoing(60, blackhole("alpha", 20, never), owns("alpha", 1, 1, never), held("alpha", 1, 1, never), c.history)
+			r.LockPrefixes = []string{"/locks/l/", "/locks/other/"}
 			q := requirement.Requirement{Cluster: "alpha", Fault: requirement.Fault{From: at(20)}, Deadline: at(24)}
 			require.Equal(t, c.want, ownerReading(r, q).Took)
 		})

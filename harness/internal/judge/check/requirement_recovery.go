@@ -70,7 +70,7 @@ func (t *tenure) endsVacant() bool {
 		followsClose := slices.ContainsFunc(t.Closings, func(c record.Closing) bool { return between(s.from, c.From, c.To) })
 		return s.to == t.To && s.to-s.from > t.Bounds().SteadyStateLimit() && !followsClose
 	}
-	all := ownerships(t.all)
+	all := lockOwnerships(t.all)
 	return slices.ContainsFunc(t.LockPrefixes, func(prefix string) bool { return slices.ContainsFunc(t.vacancies(all, prefix), isLasting) })
 }
 
