@@ -155,7 +155,7 @@ func TestCauseTextAndKind(t *testing.T) {
 			"5s for 30s HangDisk(alpha/leader)",
 			[]record.Fault{recordedFault("HangDisk(alpha/m2)", "alpha", 6, 36, "m2")},
 			12300 * time.Millisecond,
-			"The failure occurs once HangDisk(alpha/m2) has lasted 7.3s, but not if it is healed sooner. " +
+			"The failure occurs once HangDisk(alpha/m2) has lasted 7.3s, but not if it ends sooner. " +
 				"At that moment: alpha/m1 led, the watch was on alpha/m3.",
 			"HangDisk on the watched leader",
 		},
@@ -222,11 +222,11 @@ func TestCauseOfCrashNamesStepsOfTheSchedule(t *testing.T) {
 	crash := &harness.Result{Record: record.Empty(), Verdicts: []record.Verdict{{Outcome: record.Failed, EndedRun: true}}}
 	for name, c := range map[string]struct{ steps, kind, text string }{
 		"an active fault is the cause": {
-			"1s for 6s Isolate(alpha/follower)", "Isolate", "Isolate(alpha/follower) has lasted 4.0s, but not if it is healed sooner",
+			"1s for 6s Isolate(alpha/follower)", "Isolate", "Isolate(alpha/follower) has lasted 4.0s, but not if it ends sooner",
 		},
 		"a healed fault and a later fault are left out": {
 			"0s for 1s Kill(alpha/m1); 2s Freeze(alpha/m2); 9s Compact(alpha)", "Freeze",
-			"Freeze(alpha/m2) has lasted 3.0s, but not if it is healed sooner",
+			"Freeze(alpha/m2) has lasted 3.0s, but not if it ends sooner",
 		},
 		"without an active fault, the latest is the cause": {
 			"2s Compact(alpha)", "after Compact", "3.0s have passed since Compact(alpha)",
@@ -261,4 +261,21 @@ func TestCauseOfShrunkFaultTakesFewRuns(t *testing.T) {
 	})
 	require.InDelta(t, 52.5, x.cause().From.Seconds(), precision.Seconds())
 	require.LessOrEqual(t, x.tries, 6)
+}
+
+func TestCauseNamesRivalAndClose(t *testing.T) {
+	kill := record.Fault{Name: "Kill", Text: "Kill(alpha/m1)", From: time.Second, To: -1}
+	for _, c := range []struct {
+		steps, text, kind string
+		faults            []record.Fault
+	}{
+		{"5s for 20s Rival(); 9s Close()", "Rival() has begun", "no fault", nil},
+		{"1s Kill(alpha/m1); 5s Close()", "Kill(alpha/m1) has lasted 4.0s and Close() has begun", "Kill", []record.Fault{kill}},
+	} {
+		r := &harness.Result{Record: record.Empty()}
+		r.Record.Faults = c.faults
+		cause := explain(parse(t, c.steps), r, 5*time.Second+epsilon)
+		require.Contains(t, cause.Text, "The failure occurs once "+c.text+". ")
+		require.Equal(t, c.kind, cause.Kind)
+	}
 }

@@ -72,7 +72,7 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 			what = append(what, h.text+" has begun")
 		case !over:
 			what = append(what, fmt.Sprintf("%s has lasted %s", h.text, tenths(at-h.from)))
-			contrast = ", but not if it is healed sooner"
+			contrast = ", but not if it ends sooner"
 		case h.to-h.from < precision:
 			what = append(what, fmt.Sprintf("%s have passed since %s", tenths(at-h.from), h.text))
 		default:
@@ -82,9 +82,19 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 			kinds = append(kinds, h.kind)
 		}
 	}
+	// Rival and Close are not faults, so only the text names them.
+	for _, step := range healedAt(s, from).Steps {
+		isOfClient := step.Action == schedule.Rival{} || step.Action == schedule.Close{}
+		isNamed := slices.ContainsFunc(relevant, func(h event) bool { return h.text == step.Action.String() })
+		if isOfClient && !isNamed {
+			what = append(what, step.Action.String()+" has begun")
+		}
+	}
+	if len(what) == 0 {
+		what = append(what, "the schedule has run for "+tenths(from))
+	}
 	if len(relevant) == 0 {
 		situation = append(situation, rec.Places(s.Clusters[0].Name, at))
-		what = append(what, "the schedule has run for "+tenths(from))
 		kinds = append(kinds, "no fault")
 	}
 	if len(what) > 1 {
