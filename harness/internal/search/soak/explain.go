@@ -19,7 +19,7 @@ const Explanations = 5
 // countExplanation counts an attempt to explain f. The caller holds r.mu if workers are running.
 func (r *runner) countExplanation(f Failure, e Explained) {
 	r.explained[f.problem()]++
-	if e.Short {
+	if e.endedShrinking() && !r.HasKnownCause {
 		r.explained[f.problem()] = Explanations
 	}
 }
@@ -110,6 +110,7 @@ func (r *runner) explain(ctx context.Context, l Line) error {
 		var e Explained // an attempt that ran out of time counts too
 		if i < len(explained) {
 			e = f.labelled(explained[i])
+			e.Continued = e.Short && r.HasKnownCause
 			l.Explained = append(l.Explained, e)
 		}
 		r.countExplanation(f, e)

@@ -31,6 +31,8 @@ type caseDetails struct {
 	failure Failure
 	known   bool
 	dir     string // the directory of its soak
+	// endedShrinking means that the soak shrank no further failure of the problem, because this one got a short schedule.
+	endedShrinking bool
 }
 
 // firstCase rebuilds a group's first failure from the group's fields.
@@ -48,7 +50,10 @@ func (t *tally) cases() (all []failureCase) {
 		f := t.failures[seed]
 		if details[f] == nil {
 			for _, v := range f.failed {
-				details[f] = append(details[f], &caseDetails{group: f.group(seed, v), failure: v, known: v.isExcused(), dir: f.dir})
+				e, _ := v.explanation(f.explained)
+				details[f] = append(details[f], &caseDetails{
+					group: f.group(seed, v), failure: v, known: v.isExcused(), dir: f.dir, endedShrinking: e.endedShrinking(),
+				})
 			}
 		}
 		for _, d := range details[f] {

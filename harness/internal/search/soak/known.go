@@ -14,7 +14,8 @@ import (
 // and Replacements. A failure is known in any of these cases:
 //
 //   - A line accepts it.
-//   - It was not shrunk, and a line accepts a shrunk failure with the same check and problem.
+//   - It was not shrunk, and a line accepts a shrunk failure with the same check and problem, unless the shrinking of that problem
+//     stopped early at a short schedule.
 //   - The comparison with an old build did not find it to be new.
 func (s *Summary) Compare(lines []string) {
 	cases := s.cases
@@ -31,17 +32,21 @@ func (s *Summary) Compare(lines []string) {
 			shrunk[p], shrunkKnown[p] = true, shrunkKnown[p] || accepted[i]
 		}
 	}
+	stoppedEarly := problemsStoppedEarly(cases)
+	s.needsShrinking = false
 	var newCases []failureCase
 	isNew := map[string]bool{} // indexed both by Group.Key and by keyAndProblem
 	for i, c := range cases {
 		p := c.failure.problem()
-		cases[i].known = accepted[i] || c.failure.isExcused() || !c.isShrunk() && shrunkKnown[p]
+		hasKnownTwin := !c.isShrunk() && shrunkKnown[p]
+		cases[i].known = accepted[i] || c.failure.isExcused() || hasKnownTwin && !stoppedEarly[p]
 		if cases[i].known {
 			continue
 		}
 		isNew[c.group.Key], isNew[keyAndProblem(c.group)] = true, true
-		// Leave out a failure that was not shrunk if a shrunk failure shows the same problem.
-		if c.isShrunk() || !shrunk[p] {
+		s.needsShrinking = s.needsShrinking || hasKnownTwin
+		// Leave out a failure that was not shrunk if the shrunk failures of its problem are new.
+		if c.isShrunk() || !shrunk[p] || hasKnownTwin {
 			newCases = append(newCases, c)
 		}
 	}
@@ -58,6 +63,29 @@ func (s *Summary) Compare(lines []string) {
 	}
 }
 
+// problemsStoppedEarly returns the problems whose shrinking ended at a short schedule, and of which no shard has shrunk the failures of
+// [Explanations] runs. Their other failures may well have another cause.
+func problemsStoppedEarly(cases []failureCase) map[problem]bool {
+	type inShard struct {
+		problem
+		dir string
+	}
+	stopped := map[problem]bool{}
+	seeds := map[inShard][]uint64{}
+	for _, c := range cases {
+		if key := (inShard{c.failure.problem(), c.dir}); c.isShrunk() {
+			stopped[key.problem] = stopped[key.problem] || c.endedShrinking
+			seeds[key] = append(seeds[key], c.seed)
+		}
+	}
+	for key, shrunk := range seeds {
+		if len(slices.Compact(shrunk)) >= Explanations {
+			delete(stopped, key.problem)
+		}
+	}
+	return stopped
+}
+
 // StopAtNewFailure sets Enough, so that the soak ends at the first failure that [Summary.Compare] would call new. If checkName is not
 // empty, only the failures of that check count. The function that explains failures must be set first.
 func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
@@ -68,7 +96,6 @@ func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
 		shrunkPerProblem = Explanations
 	}
 	knownSeeds := map[problem][]uint64{}
-	hasKnownShort := map[problem]bool{}
 
 	c.Enough = func(l Line) (hasNew bool) {
 		for _, f := range l.Failed {
@@ -77,11 +104,9 @@ func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
 			isAccepted := known.Accepts(rank.Failure{Verdict: f.verdict(), Cause: cause})
 			if isAccepted && cause != "" && !slices.Contains(knownSeeds[p], l.Seed) {
 				knownSeeds[p] = append(knownSeeds[p], l.Seed)
-				e, _ := f.explanation(l.Explained)
-				hasKnownShort[p] = hasKnownShort[p] || e.Short
 			}
 
-			hasOnlyKnownCauses := hasKnownShort[p] || len(knownSeeds[p]) >= shrunkPerProblem
+			hasOnlyKnownCauses := len(knownSeeds[p]) >= shrunkPerProblem
 			isKnown := isAccepted || f.isExcused() || cause == "" && hasOnlyKnownCauses
 			counts := checkName == "" || f.Check == checkName
 			hasNew = hasNew || counts && !isKnown
@@ -126,6 +151,11 @@ type advice struct {
 // knownAdvice returns advice about the known-failures file: which lines matched nothing, which hide several problems, and which lines would
 // accept the new failures.
 func (s *Summary) knownAdvice() (all []advice) {
+	if s.needsShrinking {
+		all = append(all, advice{"Too few failures were shrunk to tell whether the others have a known cause too:", []string{
+			"Resume the soak with --resume and --known, or name the problem in place of its cause.",
+		}})
+	}
 	if judged := s.Outcomes.Passed + s.Outcomes.Failed; judged > 0 && len(s.Gone) > 0 {
 		text := fmt.Sprintf("Not seen in %s, although known:", format.Plural(judged, "run", "runs"))
 		all = append(all, advice{text, s.Gone})

@@ -44,6 +44,9 @@ type Config struct {
 	// return promptly, with only the explanations that it has completed. When the time for the search is up, ctx's error is
 	// [context.DeadlineExceeded], possibly from the start.
 	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, failures []Failure) []Explained
+	// HasKnownCause means that a known line names a cause. Such a line also accepts failures that are not shrunk, so the soak looks for
+	// other causes even after a short schedule.
+	HasKnownCause bool
 	// Save, if not nil, writes the schedule of a failure that is not shrunk because the baseline has it too. It is called once for each
 	// such problem, and returns the name of the file in Dir, or "" if it could not write the file.
 	Save func(s schedule.Schedule, r *harness.Result, failure record.Verdict) string

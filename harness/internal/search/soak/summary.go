@@ -28,8 +28,8 @@ type Summary struct {
 	// Gone lists the lines of the known-failures file that matched no failure, except those that a scenario or another candidate may need.
 	// Gone, NewFailures and Replacements are nil until [Summary.Compare] is called.
 	Gone []string `json:"gone"`
-	// NewFailures groups the failures that are not known, by key and diagnosis. A failure that was not shrunk is left out if a failure with
-	// the same check and problem was shrunk.
+	// NewFailures groups the failures that are not known, by key and diagnosis. A failure that was not shrunk is left out if failures with
+	// the same check and problem were shrunk, and all of those are new.
 	NewFailures []Group `json:"new_failures"`
 	// Replacements maps each line of the known-failures file that hides several problems to the narrower lines to use instead.
 	Replacements map[string][]string `json:"replacements"`
@@ -56,6 +56,8 @@ type Summary struct {
 	idle    []string          // see [Line.IdleWatches]
 	// isOfProgram means that the manager is a separate program.
 	isOfProgram bool
+	// needsShrinking means that some failures are new only because too few of their problem were shrunk.
+	needsShrinking bool
 }
 
 // Outcomes counts the runs by outcome.
