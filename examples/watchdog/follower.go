@@ -24,7 +24,6 @@ const (
 	idleTimeout      = 10 * time.Second
 	progressInterval = 3 * time.Second
 	retryPause       = time.Second
-	loginWait        = time.Second
 )
 
 var (
@@ -62,12 +61,28 @@ func (f *Follower) Run(ctx context.Context) error {
 	f.current = rand.IntN(len(f.members)) // spreads a fleet of clients over the members
 	for {
 		err := f.follow(ctx)
-		if !sleep(ctx, retryPause) {
+		f.pause(ctx, err)
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		log.Print("reading again after: ", err)
 		f.current = (f.current + 1) % len(f.members)
 	}
+}
+
+// pause waits before the next attempt. If the read has hung, it logs in meanwhile, because a cluster that was restored from a backup lets
+// every request with an older token hang.
+func (f *Follower) pause(ctx context.Context, cause error) {
+	ctx, cancel := context.WithTimeout(ctx, retryPause)
+	defer cancel()
+	readHasHung := errors.Is(cause, errIdle) && f.revision.Load() == 0
+	if readHasHung {
+		// clientv3 logs in whenever it opens a stream, and has no other way to renew a token that etcd has not refused.
+		watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(f.members[f.current]), f.Client)
+		defer watcher.Close()
+		_ = watcher.RequestProgress(ctx) // if this fails, the next read hangs too, and the login is repeated
+	}
+	<-ctx.Done()
 }
 
 // follow reads the keys once, and then watches them on one member after another, until the watch fails or is idle.
@@ -106,11 +121,7 @@ func (f *Follower) followUntilMove(ctx context.Context, idle *time.Timer) error 
 
 // readAndWatch reads the keys unless they were read before a move, and then watches them.
 func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
-	watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(member), f.Client)
-	defer watcher.Close()
-
 	if f.revision.Load() == 0 {
-		logIn(ctx, watcher)
 		kv := clientv3.NewKVFromKVClient(pb.NewKVClient(member), f.Client)
 		list, err := kv.Get(ctx, f.Prefix, clientv3.WithPrefix())
 		if err != nil {
@@ -121,19 +132,13 @@ func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, id
 		idle.Reset(idleTimeout)
 		f.revision.Store(list.Header.Revision)
 	}
-	return f.watch(ctx, watcher, idle)
-}
-
-// logIn renews the client's token, because a cluster that was restored from a backup lets a request with an older token hang. It does so by
-// opening the stream that the watch will use, for which clientv3 logs in. It waits only briefly, since the login may go to a hung member.
-func logIn(ctx context.Context, watcher clientv3.Watcher) {
-	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), loginWait)
-	defer cancel()
-	_ = watcher.RequestProgress(ctx) // the read or the watch reports any error that matters
+	return f.watch(ctx, member, idle)
 }
 
 // watch delivers the changes after f.revision, until the watch fails or ctx ends. Each response resets the idle timer.
-func (f *Follower) watch(ctx context.Context, watcher clientv3.Watcher, idle *time.Timer) error {
+func (f *Follower) watch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
+	watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(member), f.Client)
+	defer watcher.Close()
 	var progress sync.WaitGroup
 	defer progress.Wait()
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
