@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// One step of a schedule can hide a client's failure under another. So try and soak may rerun the parts of a schedule that has not failed,
+// One step of a schedule can hide a client's failure under another. So try and soak may rerun parts of a schedule that has not failed,
 // such as each fault alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
 
 // markAlone adds to the result of a rerun which schedule has failed, so that the output shows it and the command that repeats it.

@@ -14,16 +14,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// failingPart reruns the parts of a schedule whose whole run has passed. It returns the first part that has a new failure, and its result.
-// If there is none, the result is nil. The reruns would take most of a soak's time, so it leaves out their long pauses, and omits a fault
-// that has already passed alone.
+// failingPart reruns each fault of a schedule alone, after the whole run has passed. It returns the first such part that has a new failure,
+// and its result. If there is none, the result is nil. The reruns would take most of a soak's time, so it leaves out their long pauses, and
+// omits a fault that has already passed alone.
 func (s *clientSoak) failingPart(
 	ctx context.Context, seed uint64, drawn schedule.Schedule, whole *record.Record,
 ) (schedule.Schedule, *harness.Result) {
-	numSingleFaults := len(drawn.FaultsAlone())
-	for i, part := range drawn.Parts() {
-		isSingleFault := i < numSingleFaults
-		if isSingleFault && s.passed.covers(part, whole) {
+	for _, part := range drawn.FaultsAlone() {
+		if s.passed.covers(part, whole) {
 			continue
 		}
 
@@ -35,7 +33,7 @@ func (s *clientSoak) failingPart(
 		switch {
 		case r.Outcome == record.Failed && !r.Known:
 			return part, r
-		case isSingleFault && r.Outcome == record.Passed:
+		case r.Outcome == record.Passed:
 			s.passed.add(part, r.Record)
 		}
 	}

@@ -57,7 +57,8 @@ func (s Schedule) keepOnly(index int) Schedule {
 		// A client misses its progress responses only while no events arrive.
 		_, isRest := step.Action.(Rest)
 		keepsQuiet := isRest && strings.HasPrefix(kept.faultName(), "DropProgress") && step.sharesCluster(kept)
-		isNeeded := i == reload || isRival || keepsQuiet || isEarlierFault && (makesBackup || addsMember)
+		meetsRival := isRival && step.overlaps(kept)
+		isNeeded := i == reload || meetsRival || keepsQuiet || isEarlierFault && (makesBackup || addsMember)
 		if i == index || isNeeded {
 			alone.Steps = append(alone.Steps, step)
 		}
@@ -83,6 +84,13 @@ func (s Schedule) reloadFor(index int) int {
 		}
 	}
 	return -1
+}
+
+// overlaps reports whether two steps can be active at the same time. A step without a length may last until the end of the schedule, as a
+// trap does that waits for a request.
+func (s Step) overlaps(other Step) bool {
+	endsBefore := func(a, b Step) bool { return a.For > 0 && a.At+a.For < b.At }
+	return !endsBefore(s, other) && !endsBefore(other, s)
 }
 
 func (s Step) sharesCluster(other Step) bool {

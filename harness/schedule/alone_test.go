@@ -26,6 +26,10 @@ func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
 		"a repeated fault": {
 			"1s Compact(alpha); 2s Compact(alpha); 3s LoseLease(alpha)", []string{"1s Compact(alpha)", "3s LoseLease(alpha)"},
 		},
+		"a rival at another time": {
+			"1s for 2s Kill(alpha/m1); 5s for 9s Rival(); 6s for 1s Kill(alpha/m2); 20s Compact(alpha)",
+			[]string{"1s for 2s Kill(alpha/m1)", "5s for 9s Rival(); 6s for 1s Kill(alpha/m2)", "20s Compact(alpha)"},
+		},
 		"a rival": {
 			"0s for 9s Rival(); 1s LoseLease(alpha); 3s Compact(alpha)",
 			[]string{"0s for 9s Rival(); 1s LoseLease(alpha)", "0s for 9s Rival(); 3s Compact(alpha)"},

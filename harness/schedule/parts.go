@@ -43,7 +43,7 @@ func (s Schedule) without(matches func(Step) bool) Schedule {
 // start.
 const trimMargin = 12 * time.Second
 
-// Trimmed returns one of the [Schedule.Parts] of a drawn schedule, without the long pauses before its first step and after its last.
+// Trimmed returns one of the [Schedule.FaultsAlone] of a drawn schedule, without the long pauses before its first step and after its last.
 // Those pauses, where the other steps were, often last for minutes.
 func (s Schedule) Trimmed() Schedule {
 	removed := max(0, s.Steps[0].At-trimMargin)
