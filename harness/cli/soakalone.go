@@ -49,7 +49,7 @@ type passedFaults struct {
 // faultOnRole identifies the reruns that test the same thing.
 type faultOnRole struct {
 	steps string // the names of the rerun's steps, such as "Backup Restore"
-	fault string // the fault with roles in place of members, such as "SlowDisk(alpha/the leader, 2s)"
+	fault string // the fault without its cluster, and with roles in place of members, such as "SlowDisk(/the leader, 2s)"
 }
 
 // anyLength stands for the length of a fault that has tested the failover in full. Such a fault covers those of any length.
@@ -100,7 +100,7 @@ func lengthsOf(part schedule.Schedule, rec *record.Record) map[faultOnRole]time.
 			continue
 		}
 
-		key := faultOnRole{strings.Join(steps, " "), f.Text}
+		key := faultOnRole{strings.Join(steps, " "), strings.ReplaceAll(f.Text, f.Scope.Cluster, "")}
 		for _, member := range slices.Concat(f.On, f.Against) {
 			key.fault = strings.Replace(key.fault, "/"+member, "/"+rec.RoleBefore(f, member), 1)
 		}
