@@ -80,7 +80,7 @@ func TestSoakRerunsOnlyFaultsThatHaveNotPassed(t *testing.T) {
 	for range 2 {
 		part, failed := s.failingPart(t.Context(), 1, drawn, whole.Record)
 		require.NotNil(t, failed)
-		require.Contains(t, part.Line(), "; 12s for 20s WithholdEvents(alpha/m1)")
+		require.Contains(t, part.Line(), "; 5s for 20s WithholdEvents(alpha/m1)")
 		require.Contains(t, failed.Again, part.Line())
 	}
 

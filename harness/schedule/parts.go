@@ -39,20 +39,17 @@ func (s Schedule) without(matches func(Step) bool) Schedule {
 	return s
 }
 
-// trimMargin is the time that [Schedule.Trimmed] keeps before the first step and after the last. It is enough for a manager to finish its
-// start.
-const trimMargin = 12 * time.Second
+// earliestStart is the earliest time at which the first step of a drawn schedule begins.
+const earliestStart = 5 * time.Second
 
-// Trimmed returns one of the [Schedule.FaultsAlone] of a drawn schedule, without the long pauses before its first step and after its last.
-// Those pauses, where the other steps were, often last for minutes.
+// Trimmed returns one of the [Schedule.FaultsAlone] of a drawn schedule, without the pauses before its first step and after its last.
+// Those pauses, where the other steps were, often last for minutes. The result begins and ends as a drawn schedule could.
 func (s Schedule) Trimmed() Schedule {
-	removed := max(0, s.Steps[0].At-trimMargin)
+	removed := max(0, s.Steps[0].At-earliestStart)
+	s.Until = 0
 	s.Steps = slices.Clone(s.Steps)
 	for i := range s.Steps {
 		s.Steps[i].At -= removed
 	}
-
-	lastEnd := Schedule{Steps: s.Steps}.End()
-	s.Until = min(s.Until-removed, lastEnd+trimMargin)
 	return s
 }

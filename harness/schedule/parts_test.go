@@ -49,10 +49,10 @@ func TestPartsLeaveOutTheFaultsAndTheRival(t *testing.T) {
 
 func TestTrimmedKeepsTheTimesBetweenSteps(t *testing.T) {
 	for text, want := range map[string]string{
-		"100s for 20s HangDisk(alpha/m1); until 4m":               "12s for 20s HangDisk(alpha/m1); until 44s",
-		"5s for 20s HangDisk(alpha/m1); until 30s":                "5s for 20s HangDisk(alpha/m1); until 30s",
-		"1m Backup(alpha); 2m Restore(alpha); until 2m":           "12s Backup(alpha); 72s Restore(alpha); until 72s",
-		"1m for 1m Rival(); 100s for 5s Kill(alpha/m1); until 4m": "12s for 1m Rival(); 52s for 5s Kill(alpha/m1); until 84s",
+		"100s for 20s HangDisk(alpha/m1); until 4m":               "5s for 20s HangDisk(alpha/m1)",
+		"2s for 20s HangDisk(alpha/m1); until 30s":                "2s for 20s HangDisk(alpha/m1)",
+		"1m Backup(alpha); 2m Restore(alpha); until 2m":           "5s Backup(alpha); 65s Restore(alpha)",
+		"1m for 1m Rival(); 100s for 5s Kill(alpha/m1); until 4m": "5s for 1m Rival(); 45s for 5s Kill(alpha/m1)",
 	} {
 		s, err := schedule.Parse("cluster alpha 3; watch alpha/m1; " + text)
 		require.NoError(t, err)
