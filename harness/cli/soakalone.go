@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -48,8 +49,8 @@ type passedFaults struct {
 
 // faultOnRole identifies the reruns that test the same thing.
 type faultOnRole struct {
-	steps string // the names of the rerun's steps, such as "Backup Restore"
-	fault string // the fault without its cluster, and with roles in place of members, such as "SlowDisk(/the leader, 2s)"
+	steps string // the rerun's steps without their clusters and members, such as "Rival SlowDisk 2s"
+	roles string // the roles of the members that the fault has hit, on each side of a partition
 }
 
 // anyLength stands for the length of a fault that has tested the failover in full. Such a fault covers those of any length.
@@ -87,10 +88,9 @@ func lengthsOf(part schedule.Schedule, rec *record.Record) map[faultOnRole]time.
 	var steps []string
 	var name string // of the last fault, since the other faults only prepare that one
 	for _, step := range part.Steps {
-		word, _, _ := strings.Cut(step.Action.String(), "(")
-		steps = append(steps, word)
-		if _, isFault := step.Action.(schedule.Inject); isFault {
-			name = word
+		steps = append(steps, withoutTargets(step.Action)...)
+		if inject, isFault := step.Action.(schedule.Inject); isFault {
+			name = inject.Fault.Name()
 		}
 	}
 
@@ -100,10 +100,8 @@ func lengthsOf(part schedule.Schedule, rec *record.Record) map[faultOnRole]time.
 			continue
 		}
 
-		key := faultOnRole{strings.Join(steps, " "), strings.ReplaceAll(f.Text, f.Scope.Cluster, "")}
-		for _, member := range slices.Concat(f.On, f.Against) {
-			key.fault = strings.Replace(key.fault, "/"+member, "/"+rec.RoleBefore(f, member), 1)
-		}
+		role := func(member string) string { return rec.RoleBefore(f, member) }
+		key := faultOnRole{strings.Join(steps, " "), fmt.Sprintf("%q %q", mapSlice(f.On, role), mapSlice(f.Against, role))}
 		length := rec.Ended(f.To) - f.From
 		if length > rec.LimitFor(f, f.From).Recovery || faultkind.Of(name).Is(faultkind.Once) {
 			length = anyLength
@@ -111,4 +109,13 @@ func lengthsOf(part schedule.Schedule, rec *record.Record) map[faultOnRole]time.
 		lengths[key] = max(lengths[key], length)
 	}
 	return lengths
+}
+
+// withoutTargets returns the name and the arguments of an action, except for the arguments that name a cluster or a member.
+func withoutTargets(a schedule.Action) []string {
+	words := strings.FieldsFunc(a.String(), func(r rune) bool { return strings.ContainsRune("([, ])", r) })
+	return slices.DeleteFunc(words, func(word string) bool {
+		cluster, _, _ := strings.Cut(word, "/")
+		return slices.Contains(a.Clusters(), cluster)
+	})
 }
