@@ -57,8 +57,8 @@ func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
 	require.Less(t, r.Record.ManagerClosed, r.Record.Faults[0].To, "the fault was in force")
 }
 
-// The compaction must wait for the slow disk, and the watch gets no events meanwhile. A progress response would then claim events that the watch
-// never gets, and the run could not be judged.
+// The compaction must wait for the slow disk, and the watch gets no events meanwhile. A progress response would then claim events that
+// the watch never gets, and the run could not be judged.
 func TestWatchBehindACompactionGetsNoProgress(t *testing.T) {
 	if testutil.Delegated(t) {
 		return

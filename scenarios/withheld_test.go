@@ -121,12 +121,13 @@ func TestAdviceForWithheldEventsWorks(t *testing.T) {
 func TestOnlyUnnoticeableSilenceIsWithheldEvents(t *testing.T) {
 	testutil.Parallel(t)
 	const withhold = "5s for 20s WithholdEvents(alpha/watched); "
+	const delay = "5s for 30s DelayWatch(alpha/watched, 100ms); "
 	for name, c := range map[string]struct{ steps, want string }{
 		"delayed":               {"5s for 30s DelayWatch(alpha/watched, 20s)", "withheld-events"},
 		"beside a mild fault":   {withhold + "5s for 20s DropKeepAlives(alpha/watched)", "withheld-events"},
 		"without progress":      {withhold + "5s for 20s DropProgress(alpha/watched)", "stale-watch"},
 		"on a member that hung": {withhold + "5s for 20s HangDisk(alpha/watched)", "stale-watch"},
-		"on a slow member":      {"5s for 30s DelayWatch(alpha/watched, 100ms); 5s for 30s DelayClients(alpha/watched, 20s)", "stale-watch"},
+		"on a slow member":      {delay + "5s for 30s DelayClients(alpha/watched, 20s)", "stale-watch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {

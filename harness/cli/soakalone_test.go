@@ -59,7 +59,9 @@ func TestPassedFaultCoversItsRoleAndLength(t *testing.T) {
 	withRival := mustParseSchedule(t, "cluster alpha 5; 1s for 20s Rival(); 5s for 5s HangDisk(alpha/m3)")
 	require.False(t, passed.covers(withRival, recordOfFaults(hang("m3", time.Second))))
 
-	slow := func(delay string) schedule.Schedule { return mustParseSchedule(t, "5s for 5s SlowDisk(alpha/m3, "+delay+")") }
+	slow := func(delay string) schedule.Schedule {
+		return mustParseSchedule(t, "5s for 5s SlowDisk(alpha/m3, "+delay+")")
+	}
 	slowRun := recordOfFaults(recordedFault("SlowDisk", "m3", time.Second))
 	passed.add(slow("1s"), slowRun)
 	require.True(t, passed.covers(slow("1s"), slowRun))
