@@ -16,5 +16,5 @@ func TestSoakReportsAFaultThatFailsAlone(t *testing.T) {
 	output, status := runCommand(t.Context(), catalogue(),
 		"soak", "--plain", "--seeds", "17", "--manager", "writes-once", "--workload", "services", "--explain=false", "--out", out)
 	require.Equal(t, 1, status, output)
-	require.Regexp(t, `'generated; [^']*watch alpha/leader; \S+ DeleteKeys\(alpha\); until \S+'`, output)
+	require.Regexp(t, `'generated; [^']*watch alpha/leader; \S+ DeleteKeys\(alpha\)'`, output)
 }
