@@ -58,8 +58,9 @@ func (s Schedule) keepOnly(index int) Schedule {
 		_, isRest := step.Action.(Rest)
 		keepsQuiet := isRest && strings.HasPrefix(kept.faultName(), "DropProgress") && step.sharesCluster(kept)
 		meetsRival := isRival && step.overlaps(kept)
-		isNeeded := i == reload || meetsRival || keepsQuiet || isEarlierFault && (makesBackup || addsMember)
-		if i == index || isNeeded {
+		prepares := isEarlierFault && (makesBackup || addsMember)
+		accompanies := i == reload || meetsRival || keepsQuiet
+		if i == index || prepares || accompanies {
 			alone.Steps = append(alone.Steps, step)
 		}
 	}
@@ -86,8 +87,8 @@ func (s Schedule) reloadFor(index int) int {
 	return -1
 }
 
-// overlaps reports whether two steps can be active at the same time. A step without a length may last until the end of the schedule, as a
-// trap does that waits for a request.
+// overlaps reports whether two steps can be active at the same time. A step without a length may last until the end of the schedule. For
+// example, RefuseRequest stays active until the manager sends its request.
 func (s Step) overlaps(other Step) bool {
 	endsBefore := func(a, b Step) bool { return a.For > 0 && a.At+a.For < b.At }
 	return !endsBefore(s, other) && !endsBefore(other, s)
