@@ -254,6 +254,29 @@ func TestFaultLastsUntilLateRenewal(t *testing.T) {
 	require.GreaterOrEqual(t, f.To-f.From, 5*time.Second, r)
 }
 
+// The harness looks at a client's own keys once in each election timeout. This client's key is lost and deleted between two looks.
+func TestCleanupRightAfterStartFails(t *testing.T) {
+	client := harness.NewClient("mine", thenWait(func(ctx context.Context, c *clientv3.Client) error {
+		lease, err := c.Grant(ctx, 10)
+		if err != nil {
+			return err
+		}
+		_, err = c.Put(ctx, "/nodes/one", "", clientv3.WithLease(lease.ID))
+		time.Sleep(5100 * time.Millisecond) // the key is required from the first renewal on, and then the fault follows at once
+		for err == nil {
+			_, err = c.KeepAliveOnce(ctx, lease.ID)
+			time.Sleep(50 * time.Millisecond)
+		}
+		_, err = c.Delete(ctx, "/nodes/one")
+		return err
+	}), harness.Keys(nil))
+	r := execute(t, oneMember, client, func(w *harness.World) {
+		w.StartManager()
+		w.Inject(fault.LoseLease(w.Cluster("alpha")))
+	})
+	requireFailure(t, r, "own keys")
+}
+
 func TestPassNamesFaultsThatTouchedNothing(t *testing.T) {
 	testutil.SkipIfShort(t)
 	client := harness.NewClient("mine", watching("/shop/", time.Hour), harness.Keys(shopKeys))

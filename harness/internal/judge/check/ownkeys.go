@@ -32,7 +32,7 @@ func (OwnKeys) Name() string { return rule.OwnKeys }
 
 // judge compares how long keys were missing with what is allowed.
 func (o OwnKeys) judge(m *manager) []record.Verdict {
-	if len(m.Keys) == 0 {
+	if len(m.Keys) == 0 && len(m.Scenario.KeptKeys) == 0 {
 		return only(skipped(o, "the manager keeps no keys, and other clients have none that it could touch"))
 	}
 
