@@ -18,13 +18,17 @@ type pendingCall struct {
 
 // beginCall records that a client has started to wait for a response. Lock and Campaign calls are ignored, because they block by design.
 func (w *Wire) beginCall(method string) pendingCall {
-	if method == v3lockpb.Lock_Lock_FullMethodName || method == v3electionpb.Election_Campaign_FullMethodName {
+	if waitsForLock(method) {
 		return pendingCall{}
 	}
 
 	call := pendingCall{wire: w}
 	w.log(func(l *delivery.Log) { call.id = l.BeginCall(path.Base(method)) })
 	return call
+}
+
+func waitsForLock(method string) bool {
+	return method == v3lockpb.Lock_Lock_FullMethodName || method == v3electionpb.Election_Campaign_FullMethodName
 }
 
 // recordTarget records which member the call went to, and which keys it was for. It must be called before end.

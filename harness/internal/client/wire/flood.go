@@ -74,11 +74,11 @@ func (w *Wire) paceFlood(method string, message any) {
 		return
 	}
 
-	described, _ := request.Of(message)
+	_, keys := request.MethodOf(method, message)
 	now := w.Recorder.Now()
 	w.mu.Lock()
 	// The check's windows begin at whole seconds, so it needs one more second to see a whole window.
-	isFlood := w.floods.add(requestID{method, described.Keys.Key}, now, window+time.Second)
+	isFlood := w.floods.add(requestID{method, keys.Key}, now, window+time.Second)
 	w.mu.Unlock()
 	if isFlood {
 		time.Sleep(floodPause)

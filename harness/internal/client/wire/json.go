@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -54,12 +57,17 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 	from := w.callerByAddr(r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey).(net.Addr).String())
 	requireLeader := r.Header.Get("Grpc-Metadata-"+rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader
 	watches := &watchStream{caller: from, requireLeader: requireLeader, open: map[int64]*watch{}}
+	var history *streamHistory
+	if from.conn != nil { // a load balancer's health check has none
+		history = from.newStreamHistory(r.Context(), call.Method)
+	}
 	var request atomic.Value
 	sent := &jsonScanner{onValue: func(text []byte) {
 		if m := decode(text, call.Request); m != nil {
 			request.Store(m)
 			w.recordWrites(m)
 			watches.onSend(m)
+			history.onSend(m)
 		}
 	}}
 	if r.Body != nil {
@@ -68,7 +76,15 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 	resp, err := send()
 	if err != nil {
 		watches.closeAll()
+		history.onEnd("", io.EOF)
 		return nil, err
+	}
+	onClose := func() {
+		watches.closeAll()
+		if resp.StatusCode >= http.StatusBadRequest {
+			history.onEnd("", errors.New(resp.Status))
+		}
+		history.onEnd("", io.EOF)
 	}
 	received := &jsonScanner{onValue: func(text []byte) {
 		// On a WebSocket there is no HTTP status for each message, so an error shows only in the fields Error and Code.
@@ -79,19 +95,35 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 		switch m := decode(text, call.Response); {
 		case resp.StatusCode > http.StatusOK || outer.Error != nil || outer.Code != nil:
 			w.log(func(l *delivery.Log) { l.RecordError(path.Base(call.Method), request.Load(), string(text)) })
+			history.onEnd("", jsonError(text))
 		case m == nil || request.Load() == nil:
 		case call.Method == pb.Watch_Watch_FullMethodName:
 			watches.onRecv(m.(*pb.WatchResponse))
+			history.onRecv(m)
 		default:
 			from.recordResponse(request.Load(), m)
+			history.onRecv(m)
 		}
 	}}
 	if socket, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols {
-		resp.Body = &webSocket{socket, payloadScanner{onData: sent.scan}, payloadScanner{onData: received.scan}, watches.closeAll}
+		resp.Body = &webSocket{socket, payloadScanner{onData: sent.scan}, payloadScanner{onData: received.scan}, onClose}
 	} else {
-		resp.Body = &jsonBody{resp.Body, received, watches.closeAll}
+		resp.Body = &jsonBody{resp.Body, received, onClose}
 	}
 	return resp, nil
+}
+
+// jsonError returns the gRPC error that a response of the JSON API stands for. On a stream, the error is nested in the field "error".
+func jsonError(text []byte) error {
+	var body struct {
+		Code    codes.Code
+		Message string
+		Error   json.RawMessage
+	}
+	if _ = json.Unmarshal(text, &body); body.Message == "" && body.Error != nil {
+		return jsonError(body.Error)
+	}
+	return status.Error(cmp.Or(body.Code, codes.Unknown), cmp.Or(body.Message, "error"))
 }
 
 // jsonCall returns the call that a URL path stands for. If the harness cannot decode the call, it records that for a later warning.

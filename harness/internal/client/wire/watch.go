@@ -22,6 +22,7 @@ type watchStream struct {
 	grpc.ClientStream
 	caller        caller
 	requireLeader bool
+	history       *streamHistory // nil for a stream of the JSON API
 	// release stops the callback that endWith registered. It is nil for a stream of the JSON API.
 	release func() bool
 
@@ -55,7 +56,7 @@ func (s *watchStream) SendMsg(m any) error {
 		what = delivery.Watches
 	}
 	s.caller.recordSend(what, pb.Watch_Watch_FullMethodName)
-	return s.ClientStream.SendMsg(m)
+	return s.history.send(s.ClientStream, m)
 }
 
 // onSend notes a request, and returns the watch that it creates, if any.
@@ -91,6 +92,7 @@ func (s *watchStream) logWatch(index int, update func(*delivery.Log, int)) {
 // RecvMsg receives the next response.
 func (s *watchStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
+	s.history.onRecvMsg(s.ClientStream, m, err)
 	// clientv3 cancels the whole stream when its last watch ends.
 	if status.Code(err) == codes.Canceled {
 		s.cancelAll()
@@ -112,6 +114,7 @@ func (s *watchStream) endWith(ctx context.Context) {
 			s.cancelAll()
 		}
 		s.closeAll()
+		s.history.onEnd(s.member(), status.FromContextError(ctx.Err()).Err())
 	})
 }
 
