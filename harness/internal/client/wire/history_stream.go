@@ -225,7 +225,7 @@ func (h *streamHistory) endWatch(id int64, why error) {
 	if pending := h.caller.begin(watch.entry); why != nil {
 		h.caller.fail(pending, h.member, why)
 	} else {
-		h.caller.end(pending, delivery.Outcome{Member: h.member, Result: "closed"})
+		h.caller.end(pending, delivery.Outcome{Member: h.member, Result: "closed", IsRoutine: h.caller.isStopping()})
 	}
 }
 
@@ -259,6 +259,9 @@ func (h *streamHistory) onEnd(member string, err error) {
 // aboutServed returns an entry about all watches or leases of the stream. The caller holds h.mu.
 func (h *streamHistory) aboutServed(method, site string) delivery.Request {
 	entry := delivery.Request{Method: method, Site: site}
+	if len(h.served) == 1 {
+		entry.Key = h.served[0].entry.Key
+	}
 	for i := range h.served {
 		entry.AddSubjects(&h.served[i].entry)
 	}
