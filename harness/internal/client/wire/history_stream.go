@@ -215,7 +215,7 @@ func refusalOf(r *pb.WatchResponse) error {
 	return status.Error(codes.Unknown, statusPrefix.ReplaceAllString(r.GetCancelReason(), ""))
 }
 
-// endWatch records the end of an open watch. why is etcd's reason, or nil if the watch has ended on the client's side. The caller holds h.mu.
+// endWatch records the end of an open watch. why is etcd's reason, or nil if the client has ended it. The caller holds h.mu.
 func (h *streamHistory) endWatch(id int64, why error) {
 	watch, _ := take(&h.served, id)
 	if !watch.entry.OpensWatch {
