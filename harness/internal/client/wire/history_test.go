@@ -63,7 +63,9 @@ func TestEntryHasKeysAndLeaseButNoValue(t *testing.T) {
 		v3electionpb.Election_Observe_FullMethodName: {
 			&v3electionpb.LeaderRequest{Name: []byte("/e")}, delivery.Request{Method: "Observe", Key: "/e", Keys: queue, Blocks: true},
 		},
-		pb.Lease_LeaseRevoke_FullMethodName: {&pb.LeaseRevokeRequest{ID: 7}, delivery.Request{Method: "LeaseRevoke", Key: "7", Leases: lease}},
+		pb.Lease_LeaseRevoke_FullMethodName: {
+			&pb.LeaseRevokeRequest{ID: 7}, delivery.Request{Method: "LeaseRevoke", Key: "7", Leases: lease},
+		},
 		pb.Auth_Authenticate_FullMethodName: {
 			&pb.AuthenticateRequest{Name: "root", Password: "hunter2"}, delivery.Request{Method: "Authenticate"},
 		},

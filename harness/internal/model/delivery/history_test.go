@@ -224,7 +224,7 @@ func TestHistoryHasNoPartOfASecret(t *testing.T) {
 	}
 
 	all := c.Copy().Requests
-	require.NotContains(t, fmt.Sprint(all), secret[:4])
+	require.NotContains(t, fmt.Sprintf("%#v", all), secret[:4])
 	require.True(t, all[0].Touches(Range{Key: "/s/" + redact.Hidden + "/x"}))
 }
 
