@@ -105,7 +105,10 @@ func givesUpWithoutSettings(ctx context.Context, client *clientv3.Client) error 
 // Each row is a user's test whose output is checked. Most of those tests fail on purpose, so each runs in a child process.
 func TestOutputOfAFirstGoTest(t *testing.T) {
 	testutil.Long(t)
-	const transcript = `manager started`
+	const (
+		transcript = `manager started`
+		requestRow = `\ds  \w+\.go:\d+ +Watch /config/\* +m\d  `
+	)
 	ownClient := withOwnClient(clientv3.Config{}, plainWatcher("/config/"))
 
 	for _, c := range []struct {
@@ -127,12 +130,12 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 				`scenarios: \d+ passed, 5 failed, 0 not judged, \d+ skipped`:                                      1,
 				`skipped \(owner-blackholed, standby-takes-over, owner-reloaded\): `:                              1,
 				`not tested \(compacted-then-isolated\): failover`:                                                1,
-				transcript: 0, `etcd-client`: 0, `not tested \(reads-fail`: 0,
+				transcript: 0, requestRow: 0, `etcd-client`: 0, `not tested \(reads-fail`: 0,
 			},
 		},
 		{
 			name: "one selected scenario prints its evidence and transcript", run: ownClient, scenarios: []string{"pull-request"},
-			only: "hung-leader-disk", counts: map[string]int{`freshness: its data`: 1, transcript: 1},
+			only: "hung-leader-disk", counts: map[string]int{`freshness: its data`: 1, transcript: 1, requestRow: 1},
 		},
 		{
 			name: "prints the transcript if -run selects a scenario of the second call of Test",

@@ -103,7 +103,7 @@ func TestGoTestOutput(t *testing.T) {
 			want: []string{
 				`: hung-follower-disk FAILED: stale-watch \(see hung-leader-disk\)\n`, `\n +known: false-health\n`,
 				`gotest_test.go:\d+: hung-leader-disk on virtual with the manager naive: FAILED\n +stale-watch: `,
-				`the failover bound is 11.95 s.\n +Fix: .*\n +freshness: `,
+				`the failover bound is 11.95 s.\n(.*\n){2,7} +Fix: .*\n +freshness: `,
 				`the scenario out.\n.*any-outage stands for .*\n.*Options.Known:\n +any-outage: stale-watch\n--- FAIL`,
 			},
 			absent: `hung-follower-disk on virtual|\d\. false-health`,

@@ -53,7 +53,7 @@ func problemFinding(p *problem) finding {
 		title = runTitle(p.Worst)
 		d.Symptom = p.Verdict.Check + ": " + cmp.Or(p.Verdict.Symptom, p.Verdict.Evidence)
 	}
-	d.Title = ""
+	d.Title, d.Requests = "", ""
 	return finding{errFailed, title, withRerunCommand(d.Text("  ", problems.SeenIn(p)), problems.Command(p))}
 }
 

@@ -110,7 +110,7 @@ func leaveUnjudged(r *harness.Result) {
 		r.Cause = fmt.Sprintf("it fails with %s, but whether that is new is undecided. %s", quoted(undecided), undecided[i].BaselineNote)
 	}
 	for _, v := range undecided {
-		v.BaselineNote = ""
+		v.BaselineNote, v.Requests = "", nil
 		r.Cause += "\n  " + rank.Describe(v).Text("    ")
 	}
 }

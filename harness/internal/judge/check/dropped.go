@@ -70,5 +70,6 @@ func (o Freshness) judgeDrops(m *manager) []record.Verdict {
 		formatCommit(record.Commit(*l.what.(*missingUpdate))), drops.countLine())
 	v.Excess = l.excess
 	v.Violations = drops.periods
+	v.Topic = m.subjectTopic(l.cluster, l.what.(*missingUpdate).Subject, l.from)
 	return only(v)
 }

@@ -185,9 +185,9 @@ func (h *history) applyRevision(v record.View) (before int64) {
 //
 // The claim is not checked while the manager may not have noticed a restore, since its revision could be from before or after the restore.
 // Nor is it checked once a fault has withheld events, since a progress notification may have misled the manager.
-func (h *history) contradiction(v record.View) string {
+func (h *history) contradiction(v record.View) (text string, topic record.Topic) {
 	if h.generation < h.History(h.cluster, v.At) || h.withholdingFault(h.cluster, v.At) != "" {
-		return ""
+		return "", topic
 	}
 	claim := func() string {
 		return fmt.Sprintf("at %s the view claimed revision %d", record.Stamp(v.At), v.Revision)
@@ -198,13 +198,14 @@ func (h *history) contradiction(v record.View) string {
 			continue
 		}
 		if u := updates[last]; u.Begun > v.At {
-			return fmt.Sprintf("etcd had not reached revision %d yet, but %s", u.Revision, claim())
+			return fmt.Sprintf("etcd had not reached revision %d yet, but %s", u.Revision, claim()), topic
 		}
 		if !h.showsFrom(s, last, v.At) {
-			return fmt.Sprintf("%s, but %s and showed %s", etcdHad(updates[last]), claim(), h.describeVisible(s))
+			topic = h.subjectTopic(h.cluster, s, updates[last].At)
+			return fmt.Sprintf("%s, but %s and showed %s", etcdHad(updates[last]), claim(), h.describeVisible(s)), topic
 		}
 	}
-	return ""
+	return "", topic
 }
 
 // lastIndexUpTo returns the index of the subject's last update at or below revision, or -1 if there is none. It considers only the updates

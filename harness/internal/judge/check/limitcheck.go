@@ -14,6 +14,7 @@ type segment struct {
 	since    time.Duration
 	zero     bool         // nothing is missing, so the age is zero throughout
 	what     fmt.Stringer // describes what is missing; nil if zero is set
+	key      string       // the own key that is missing, or the prefix of the vacant lock
 }
 
 // A limitFunc returns the limit on the age at the given time, or false if there is none. Its result may change only at the boundaries of
@@ -41,6 +42,7 @@ type measurement struct {
 	excess     time.Duration // the age minus the limit; for a violation, the largest such difference
 	worstLimit record.Limit  // for a violation, the limit of that excess; From is when the age first exceeded it
 	what       fmt.Stringer
+	key        string
 }
 
 func (r measurement) ratio() float64 { return float64(r.age) / float64(r.limit.Max) }
@@ -109,7 +111,7 @@ func (lc *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
 // is empty or has no limit.
 func (t *tenure) measure(s segment, during span, allowed limitFunc) (measurement, bool) {
 	l, bounded := allowed(during.To)
-	found := measurement{cluster: t.cluster, at: during.To, measuredAt: during.To, limit: l, what: s.what}
+	found := measurement{cluster: t.cluster, at: during.To, measuredAt: during.To, limit: l, what: s.what, key: s.key}
 	if !s.zero {
 		found.age = during.To - s.since
 	}

@@ -31,6 +31,7 @@ func (o NothingLost) judgeDeliveries(m *manager, wrong []violation) []record.Ver
 				rule:    rule.MissedUpdates,
 				cluster: t.cluster, at: g.at, text: g.describe(m), situation: m.Situation(t.cluster, g.updates[0].At),
 				period: &record.Violation{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
+				topic:  record.Topic{Key: g.updates[0].Key, Since: g.updates[0].At},
 			})
 		}
 	}

@@ -71,12 +71,16 @@ func (h *history) checkView(v record.View) []violation {
 	}
 	restarted := h.applyRestart(v)
 	var vanished []string
+	var topic record.Topic
 	for _, ch := range v.Changes {
 		before := h.visible[ch.Subject]
 		dropped := h.isDrop(v.At, ch)
 		switch m := h.apply(v.At, ch); {
 		case dropped && !restarted:
 			vanished = append(vanished, record.Change{Subject: ch.Subject, Value: before}.String())
+			if topic.Key == "" {
+				topic = h.subjectTopic(v.Cluster, ch.Subject, v.At)
+			}
 		case ch.Value == "":
 		case m == matchTooEarly:
 			violated(rule.ShownTooEarly,
@@ -91,12 +95,14 @@ func (h *history) checkView(v record.View) []violation {
 	case len(vanished) > 0:
 		violated(rule.Vanished, "etcd had not deleted %s, but it vanished from the view at %s%s", vanished[0], record.Stamp(v.At),
 			describeOthers(vanished[1:]))
+		wrong[len(wrong)-1].topic = topic
 	}
 	if v.Revision == 0 || len(vanished) > 0 {
 		return wrong
 	}
-	if contradiction := h.contradiction(v); contradiction != "" {
+	if contradiction, topic := h.contradiction(v); contradiction != "" {
 		violated(rule.WrongRevision, "%s", contradiction)
+		wrong[len(wrong)-1].topic = topic
 	} else if one, other, found := h.splitTransaction(v); found {
 		violated(rule.SplitTransaction, "%s, but at %s the view showed %s, and already a part of that transaction: %s", etcdHad(other),
 			record.Stamp(v.At), h.describeVisible(other.Subject), record.Change{Subject: one.Subject, Value: one.Value})
@@ -143,7 +149,8 @@ func (h *history) lostUpdates() []violation {
 		if settled < 0 || h.showsFrom(s, settled, h.To) {
 			continue
 		}
-		wrong = append(wrong, violation{rule: rule.LostAtEnd, cluster: h.cluster, at: h.To, text: fmt.Sprintf(
+		topic := h.subjectTopic(h.cluster, s, h.updates[s][settled].At)
+		wrong = append(wrong, violation{rule: rule.LostAtEnd, cluster: h.cluster, at: h.To, topic: topic, text: fmt.Sprintf(
 			"%s, but the view ended with %s", etcdHad(h.updates[s][settled]), h.describeVisible(s))})
 	}
 	return wrong

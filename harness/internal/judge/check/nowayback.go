@@ -58,15 +58,15 @@ func (o NoWayBack) judge(m *manager) []record.Verdict {
 // rollback returns the violation for a view in which the value of s went back from one value to another. If s is nil, the revision went
 // back. The text also states what etcd contained at that time.
 func (h *history) rollback(v record.View, s *record.Subject, from, to string) violation {
-	what := "the revision"
+	what, topic := "the revision", record.Topic{}
 	if s != nil {
-		what = s.String()
+		what, topic = s.String(), h.subjectTopic(v.Cluster, *s, v.At)
 	}
 	held := "etcd had no update yet"
 	if c, ok := h.newest(s, v.At); ok {
 		held = etcdHad(c)
 	}
-	return violation{rule: rule.WentBack, cluster: v.Cluster, at: v.At, text: fmt.Sprintf(
+	return violation{rule: rule.WentBack, cluster: v.Cluster, at: v.At, topic: topic, text: fmt.Sprintf(
 		"%s, but in the view %s went back from %s to %s at %s", held, what, from, to, record.Stamp(v.At))}
 }
 

@@ -317,7 +317,7 @@ func (o *ownership) checkKey() (wrong []violation) {
 			broken = rule.StepsDownLate
 		}
 		wrong = append(wrong, violation{
-			rule: broken, ending: ending, lasted: lasted,
+			rule: broken, ending: ending, lasted: lasted, topic: o.topic(gap.From),
 			finding: findingFalseClaim, cluster: o.Cluster, at: gap.From, excess: gap.Length(), situation: o.situation(gap.From),
 			period: &record.Violation{
 				Cluster: o.Cluster, Lock: o.Lock.String(), Managers: []int{o.owner.Manager}, From: gap.From, To: gap.To,
@@ -417,6 +417,14 @@ func (o *ownership) searchPrefixes() []string {
 }
 
 // competesWith reports whether two claims are of different managers, and on the same lock.
+// topic returns the topic of a failure for which this claim is to blame. The failure began at since, or when the claim's key was lost.
+func (o *ownership) topic(since time.Duration) record.Topic {
+	if o.lastKey != nil {
+		since = min(since, o.owner.Ended(o.lastKey.To))
+	}
+	return record.Topic{Key: o.Key, IsLock: true, Manager: o.owner.Manager, Since: since}
+}
+
 func (o *ownership) competesWith(other *ownership) bool {
 	return o.owner != other.owner && o.Cluster == other.Cluster && o.Lock == other.Lock
 }
@@ -435,8 +443,12 @@ func checkOverlap(a, b *ownership) []violation {
 	if a.stepsDownLate() && from >= a.key.To-a.owner.Bounds().DeliveryTime() {
 		broken = rule.StepsDownLate
 	}
+	culprit := a
+	if a.keySpans.Contains(from + (to-from)/2) {
+		culprit = b
+	}
 	return []violation{{
-		rule: broken, ending: endingAt(to, a.owner, b.owner), lasted: to - from,
+		rule: broken, ending: endingAt(to, a.owner, b.owner), lasted: to - from, topic: culprit.topic(from),
 		finding: findingFalseClaim, cluster: a.Cluster, at: from, excess: to - from, period: &record.Violation{
 			Cluster: a.Cluster, Lock: a.Lock.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to,
 			What: "by two",
@@ -463,7 +475,7 @@ func checkInstantClaim(holder, other *ownership) []violation {
 	}
 	return []violation{{
 		rule: rule.TwoOwners, finding: findingFalseClaim, cluster: other.Cluster, at: at, situation: other.situation(at),
-		ending: rule.EndedLate,
+		ending: rule.EndedLate, topic: other.topic(at),
 		period: &record.Violation{
 			Cluster: other.Cluster, Lock: other.Lock.String(), Managers: []int{holder.owner.Manager, other.owner.Manager},
 			From: at, To: at, What: "by two",

@@ -37,7 +37,8 @@ func (t *tenure) overwrites() (wrong []violation) {
 			continue
 		}
 		lost[newest] = true
-		wrong = append(wrong, violation{rule: rule.LostUpdate, cluster: t.cluster, at: put.Sent, text: fmt.Sprintf(
+		topic := record.Topic{Key: put.Key, Since: put.Sent}
+		wrong = append(wrong, violation{rule: rule.LostUpdate, cluster: t.cluster, at: put.Sent, topic: topic, text: fmt.Sprintf(
 			"at %s it put an older value of %s over a newer one that it had not received, without a comparison\n"+
 				"its put at revision %d was based on %s, but another client had written %s at revision %d",
 			record.Stamp(put.Sent), format.Value(put.Key), put.Revision,

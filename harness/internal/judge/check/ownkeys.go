@@ -48,6 +48,7 @@ func (o OwnKeys) judge(m *manager) []record.Verdict {
 		v := failed(o, rule.OwnKeyLate, f.worst.cluster, f.worst.at, "%s", f.evidence(m))
 		v.Finding = finding
 		v.Violations = f.periods
+		v.Topic = record.Topic{Key: f.worst.key, Since: f.worst.from}
 		if f.worst.limit.Why == whyNextRefresh {
 			v.Trigger = rule.LeaseLost
 		}
@@ -81,7 +82,8 @@ func (m *manager) foreignKeysGone() []violation {
 	if m.ManagerClose >= 0 && m.ManagerClose <= k.At {
 		text += ", after Close was called at " + record.Stamp(m.ManagerClose)
 	}
-	return []violation{{rule: rule.ForeignKeyGone, cluster: k.Cluster, at: k.At, text: text}}
+	topic := record.Topic{Key: k.Foreign[0], Since: k.At}
+	return []violation{{rule: rule.ForeignKeyGone, cluster: k.Cluster, at: k.At, text: text, topic: topic}}
 }
 
 // ownKeysGone returns a violation for each own key that disappeared while nothing was wrong.
@@ -92,7 +94,8 @@ func (m *manager) ownKeysGone() (violations []violation) {
 			if !s.initial && m.Timing.Virtual() && wasCalm {
 				text := fmt.Sprintf("own key %s disappeared at %s, when nothing was wrong%s",
 					format.Value(s.key), record.Stamp(s.from), m.describeOtherClose(s.from))
-				violations = append(violations, violation{rule: rule.OwnKeyGone, cluster: t.cluster, at: s.from, text: text})
+				topic := record.Topic{Key: s.key, Since: s.from}
+				violations = append(violations, violation{rule: rule.OwnKeyGone, cluster: t.cluster, at: s.from, text: text, topic: topic})
 			}
 		}
 	}
@@ -230,7 +233,7 @@ type absence struct {
 // segments converts the absence to segments for a [limitCheck]. The age restarts from zero at the end of each period in which the manager
 // was starting or recovering, so that the manager gets its whole limit after that.
 func (a absence) segments(t *tenure) []segment {
-	piece := segment{from: a.from, since: a.from, what: a.what}
+	piece := segment{from: a.from, since: a.from, what: a.what, key: a.key}
 	var pieces []segment
 	for _, e := range t.startingOrRecovering {
 		if a.from < e.To && e.To < a.to {

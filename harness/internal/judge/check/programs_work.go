@@ -136,7 +136,7 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 	}
 	return violation{
 		finding: findingFalseClaim, rule: broken, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From),
-		text: text,
+		text: text, topic: record.Topic{Key: m.Lock.Key, IsLock: true, Manager: m.Manager, Since: first.From},
 		period: &record.Violation{
 			Cluster: m.Lock.Cluster, Lock: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},

@@ -100,7 +100,19 @@ func (lc *limitCheck) staleVerdict(o Check, m *manager) record.Verdict {
 		m.formatTime(l.to), missing, m.describeHeal(l),
 		brief(l.worstLimit.Max), record.Stamp(l.worstLimit.From), l.worstLimit.Why, lc.countLine())
 	v.Trigger, v.Excess, v.Violations = cmp.Or(first.kind, state), l.excess, lc.periods
+	v.Topic = record.Topic{Key: u.Key, Since: l.from}
 	return v
+}
+
+// subjectTopic returns the topic of a failure that concerns an entry of the view.
+func (m *manager) subjectTopic(cluster string, s record.Subject, since time.Duration) record.Topic {
+	topic := record.Topic{Since: since}
+	for _, c := range m.Commits {
+		if c.Cluster == cluster && c.Subject == s {
+			topic.Key = cmp.Or(c.Key, topic.Key)
+		}
+	}
+	return topic
 }
 
 // withKey returns a copy of c whose Key is filled in if c is a deletion. The record has no key for a deletion, so it is taken from an

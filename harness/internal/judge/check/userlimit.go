@@ -22,6 +22,7 @@ type lapse struct {
 	tenure *tenure
 	what   string // what was wrong, such as "own key /a was missing"
 	lock   string // the name of the lock, or "" for a key
+	key    string // the key that was missing, or "" for a lock
 	// took is the length of the period, without the time for which etcd was slow.
 	took time.Duration
 	// limit is the user's limit. fault is the kind of fault that it was set for, or "" if it applies to all faults.
@@ -139,6 +140,7 @@ func (m *manager) keyLapses() (all []lapse) {
 				continue
 			}
 			if l, ok := t.newLapse(t.certainAbsence(s), s.what.String()); ok {
+				l.key = s.key
 				all = append(all, l)
 			}
 		}
@@ -189,7 +191,7 @@ func overLimit(broken string, lapses []lapse) (wrong []violation) {
 		excess := l.took - l.allowed()
 		exceeded := l.To - excess
 		v := violation{
-			rule: broken, cluster: t.cluster, at: exceeded, excess: excess, text: text,
+			rule: broken, cluster: t.cluster, at: exceeded, excess: excess, text: text, topic: record.Topic{Key: l.key, Since: l.From},
 			period: &record.Violation{Cluster: t.cluster, Lock: l.lock, From: exceeded, To: l.To, What: "without an owner"},
 		}
 		// With the length, the gate can tell a baseline that narrowly misses the limit from a change that misses it by far.

@@ -96,7 +96,7 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	}
 	return []violation{{
 		finding: findingNoOwner, rule: rule.ClaimDropped, trigger: first.kind,
-		cluster: o.Cluster, at: o.to, excess: until - o.to, situation: o.situation(o.to), text: text,
+		cluster: o.Cluster, at: o.to, excess: until - o.to, situation: o.situation(o.to), text: text, topic: o.topic(o.to),
 	}}
 }
 
@@ -151,9 +151,23 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 	return []violation{{
 		finding: findingNoOwner, trigger: trigger, cluster: l.cluster, at: l.at, excess: l.excess, text: text,
 		ending: endingAt(l.to, successor), lasted: l.to - l.from,
+		topic:     record.Topic{Key: l.key, IsLock: true, Manager: cmp.Or(first.firstInQueue(l), successor.Manager), Since: l.from},
 		situation: fmt.Sprintf("%s could have taken over: %s", successor.Who(), successor.Situation(l.cluster, l.at)),
 		period:    &record.Violation{Cluster: l.cluster, Lock: l.what.String(), From: l.at, To: l.to, What: "without an owner"},
 	}}
+}
+
+// firstInQueue returns the number of the manager that had the oldest key of a vacant lock when the vacancy exceeded its limit, or zero if
+// no manager had a key. That manager should have claimed the lock or released it, and the others were right to wait.
+func (m *manager) firstInQueue(vacancy measurement) int {
+	for _, h := range m.Holdings {
+		isOfLock := h.Cluster == vacancy.cluster && strings.HasPrefix(h.Key, vacancy.key)
+		i := slices.IndexFunc(m.Leases, func(l record.Lease) bool { return l.Cluster == h.Cluster && l.ID == h.Lease })
+		if isOfLock && i >= 0 && between(vacancy.at, h.From, m.Ended(h.To)) {
+			return m.Leases[i].Manager
+		}
+	}
+	return 0
 }
 
 // vacancies returns the periods of a tenure in which the lock under a key prefix was wanted but had no owner.
@@ -180,7 +194,7 @@ func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []absence) {
 	covered := disruption.Union(owned, t.times.ClientFaults)
 	for _, w := range disruption.Union(slices.DeleteFunc(wanted, func(s span) bool { return s.From >= s.To })) {
 		for _, s := range covered.Without(w) {
-			vacant = append(vacant, absence{from: s.From, to: s.To, what: lockName(name)})
+			vacant = append(vacant, absence{key: prefix, from: s.From, to: s.To, what: lockName(name)})
 		}
 	}
 	return vacant

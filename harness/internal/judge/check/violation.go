@@ -23,6 +23,7 @@ type violation struct {
 	period    *record.Violation // when the violation began and ended; nil if that is not known
 	ending    string            // see [record.Verdict.Ending]
 	lasted    time.Duration     // the whole length of a violation that has an ending
+	topic     record.Topic
 }
 
 // endingAt returns the Ending of a violation by some managers that lasted until the time to.
@@ -74,7 +75,7 @@ func worstVerdict(o Check, m *manager, wrong []violation) record.Verdict {
 		}
 	}
 	v := failed(o, cmp.Or(w.rule, w.finding), w.cluster, w.at, "%s", evidence)
-	v.Finding, v.Trigger = w.finding, w.trigger
+	v.Finding, v.Trigger, v.Topic = w.finding, w.trigger, w.topic
 	for _, one := range wrong {
 		isFirstEndless := one.ending == rule.NeverEnded && v.Ending != rule.NeverEnded
 		if v.Ending == "" || isFirstEndless {

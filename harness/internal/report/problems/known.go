@@ -30,6 +30,20 @@ func KnownProblems(results []*harness.Result) (lines []string) {
 	return lines
 }
 
+// PrintKnownMarkdown writes the text of [KnownProblems] as Markdown.
+func PrintKnownMarkdown(out io.Writer, results []*harness.Result) {
+	for _, p := range All(results) {
+		switch {
+		case rank.Status(p.Verdict) == rank.Uncovered:
+			d := rank.Describe(p.Verdict)
+			d.Title = rank.Uncovered + ": " + d.Title
+			printDescription(out, d, effects(p), SeenIn(p), "again: "+Command(p))
+		case p.IsKnown():
+			printParagraphs(out, statusLine(p, Scenarios(p.Runs)))
+		}
+	}
+}
+
 // statusLine describes a problem that is not new. where names its runs.
 func statusLine(p *Problem, where string) string {
 	status := rank.Status(p.Verdict)

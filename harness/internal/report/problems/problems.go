@@ -43,6 +43,7 @@ func failures(r *harness.Result) []record.Verdict {
 // Printer prints problems. The zero value is right for a manager that is Go code in the same process.
 type Printer struct {
 	Verbose    bool // the caller prints the evidence too
+	Brief      bool // leave out the requests
 	Program    bool // the client is a separate process
 	HAProxy    bool // the manager ran behind HAProxy
 	Controller bool // the manager is a Kubernetes controller
@@ -60,6 +61,9 @@ func (p Printer) Print(out io.Writer, problems []*Problem) {
 		// Without a diagnosis the symptom only repeats the evidence, which a verbose caller prints anyway.
 		if p.Verbose && one.Verdict.Diagnosis == "" {
 			d.Symptom = ""
+		}
+		if p.Brief {
+			d.Requests = ""
 		}
 		fmt.Fprintf(out, "\n%d. %s\n", i+1, d.Text("   ", effects(one), SeenIn(one)))
 	}
@@ -79,6 +83,9 @@ func (p Printer) PrintMarkdown(out io.Writer, problems []*Problem) {
 			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Symptom))
 		default:
 			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))
+		}
+		if d.Requests != "" {
+			fmt.Fprintf(out, "%s\n\n", codeBlock(d.Requests))
 		}
 		for _, line := range []string{d.Baseline, effects(one)} {
 			if line != "" {
@@ -122,6 +129,21 @@ func (p Printer) haproxyAdvice(problems []*Problem) string {
 		advice += ".\n  That does not fix: " + Scenarios(except)
 	}
 	return advice
+}
+
+// printDescription is like [rank.Description.Text], but writes Markdown: a paragraph for each line, and a code block for the requests.
+func printDescription(out io.Writer, d rank.Description, notes ...string) {
+	printParagraphs(out, rank.Description{Title: d.Title, Symptom: d.Symptom}.Text(""))
+	if d.Requests != "" {
+		fmt.Fprintf(out, "%s\n\n", codeBlock(d.Requests))
+	}
+	printParagraphs(out, rank.Description{Baseline: d.Baseline, Fix: d.Fix}.Text("", notes...))
+}
+
+func printParagraphs(out io.Writer, text string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(line))
+	}
 }
 
 func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }

@@ -54,8 +54,8 @@ func PrintSoak(out io.Writer, problems []*Problem) {
 			}
 			continue
 		}
-		title, lines := SoakEntry(p)
-		fmt.Fprintf(out, "%s: %s\n  %s\n  again: %s\n\n", rank.Status(p.Verdict), title, strings.Join(lines, "\n  "), Command(p))
+		title, d, notes := SoakEntry(p)
+		fmt.Fprintf(out, "%s: %s\n  %s\n  again: %s\n\n", rank.Status(p.Verdict), title, d.Text("  ", notes...), Command(p))
 	}
 }
 
@@ -66,11 +66,9 @@ func PrintSoakMarkdown(out io.Writer, problems []*Problem) {
 			fmt.Fprintf(out, "\n%s\n", format.EscapeInline(oldSoakLine(p)))
 			continue
 		}
-		title, lines := SoakEntry(p)
+		title, d, notes := SoakEntry(p)
 		fmt.Fprintf(out, "\n### %s: %s\n\n", rank.Status(p.Verdict), format.EscapeInline(title))
-		for _, line := range lines {
-			fmt.Fprintf(out, "%s\n\n", format.EscapeInline(line))
-		}
+		printDescription(out, d, notes...)
 		fmt.Fprintln(out, codeBlock(Command(p)))
 	}
 }
@@ -79,9 +77,9 @@ func oldSoakLine(p *Problem) string {
 	return statusLine(p, fmt.Sprintf("%s, such as seed %d", format.Plural(NumRuns(p), "run", "runs"), p.Worst.Seed))
 }
 
-// SoakEntry describes a problem of a soak, without its command.
-func SoakEntry(p *Problem) (title string, lines []string) {
-	d := rank.Describe(p.Verdict)
+// SoakEntry describes a problem of a soak, without its command. The notes are for [rank.Description.Text].
+func SoakEntry(p *Problem) (title string, d rank.Description, notes []string) {
+	d = rank.Describe(p.Verdict)
 	title = d.Title
 	if p.Verdict.Diagnosis == "" {
 		title = rank.FullName(p.Verdict)
@@ -89,8 +87,7 @@ func SoakEntry(p *Problem) (title string, lines []string) {
 	}
 
 	d.Title = fmt.Sprintf("Seen in %s. With seed %d:", format.Plural(NumRuns(p), "run", "runs"), p.Worst.Seed)
-	text := d.Text("", "Evidence: "+p.Verdict.Evidence, effects(p))
-	return title, strings.Split(text, "\n")
+	return title, d, []string{"Evidence: " + p.Verdict.Evidence, effects(p)}
 }
 
 // NumRuns returns how many runs have a problem.
