@@ -19,7 +19,7 @@ func TestEachOutputShowsTheRequestsOnce(t *testing.T) {
 	c := call(t.Context(), "run", "hung-leader", "--manager", "watching", "--verbose", "--json", "runs.json")
 	require.Equal(t, exitFailed, c.code, c.stderr)
 
-	row := regexp.MustCompile(`\d\.\d{3}s  \w+\.go:\d+ +Watch /\S+ +m\d  `)
+	row := regexp.MustCompile(`\d\.\d{3}s  Watch /\S+ +m\d  `)
 	require.Len(t, row.FindAllString(c.stdout, -1), 1, c.stdout)
 	require.NotRegexp(t, row, c.stderr, "an annotation has no rows")
 
@@ -29,7 +29,7 @@ func TestEachOutputShowsTheRequestsOnce(t *testing.T) {
 
 	saved, err := os.ReadFile("runs.json")
 	require.NoError(t, err)
-	require.Regexp(t, `"requests":\{.*"rows":\[.*\{"at_ms":[\d.]+,"source":"\w+\.go:\d+","request":"Watch /`, string(saved))
+	require.Regexp(t, `"requests":\{.*"rows":\[.*\{"at_ms":[\d.]+,"request":"Watch /`, string(saved))
 }
 
 func TestSoakKeepsTheRequestsOfItsExample(t *testing.T) {

@@ -15,31 +15,31 @@ import (
 
 const s = time.Second
 
-type request delivery.Request
+type entry delivery.Request
 
 // sent returns a request that succeeded at once. Its source line is line of a.go.
-func sent(at time.Duration, line int, method string) request {
-	return request{Method: method, Site: fmt.Sprint("a.go:", line), At: at, Last: at, Done: at, Count: 1}
+func sent(at time.Duration, line int, method string) entry {
+	return entry{Method: method, Site: fmt.Sprint("a.go:", line), At: at, Last: at, Done: at, Count: 1}
 }
 
-func (q request) key(key string) request    { q.Keys = []delivery.Range{{Key: key}}; return q }
-func (q request) prefix(key string) request { q.Keys = []delivery.Range{prefixRange(key)}; return q }
-func (q request) lease(id int64) request    { q.Leases = []int64{id}; return q }
-func (q request) writing() request          { q.Writes = true; return q }
-func (q request) watching() request         { q.OpensWatch = true; return q }
+func (q entry) key(key string) entry    { q.Keys = []delivery.Range{{Key: key}}; return q }
+func (q entry) prefix(key string) entry { q.Keys = []delivery.Range{prefixRange(key)}; return q }
+func (q entry) lease(id int64) entry    { q.Leases = []int64{id}; return q }
+func (q entry) writing() entry          { q.Writes = true; return q }
+func (q entry) watching() entry         { q.OpensWatch = true; return q }
 
-func (q request) failing(why string) request {
+func (q entry) failing(why string) entry {
 	q.Failed, q.First, q.Result = true, why, why
 	return q
 }
 
-func (q request) repeated(count int, until time.Duration) request {
+func (q entry) repeated(count int, until time.Duration) entry {
 	q.Count, q.Last, q.Done = count, until, until
 	return q
 }
 
 // recordOf returns the record of a run that lasts for a minute, in which the manager sends these requests to alpha.
-func recordOf(requests ...request) *record.Record {
+func recordOf(requests ...entry) *record.Record {
 	r := record.Empty()
 	r.End = time.Minute
 	r.Clusters = []record.Cluster{{Name: "alpha"}}
@@ -80,22 +80,22 @@ func rowsOf(table *record.RequestTable) (rows []string) {
 func TestRowsExplainTheFailure(t *testing.T) {
 	for name, c := range map[string]struct {
 		verdict  record.Verdict
-		requests []request
+		requests []entry
 		want     []string
 	}{
-		"a poller gets no rows of its other key, and none after the failure": {stale, []request{
+		"a poller gets no rows of its other key, and none after the failure": {stale, []entry{
 			sent(1*s, 1, "Range").prefix("/a/").repeated(9, 9*s),
 			sent(9*s, 2, "Range").key("/b").failing("timed out"),
 			sent(10*s, 1, "Range").prefix("/a/").failing("timed out"),
 			sent(17*s, 1, "Range").prefix("/a/").failing("leader changed"),
 			sent(40*s, 1, "Range").prefix("/a/"),
 		}, []string{"1 Range", "10 Range", "17 Range"}},
-		"trouble that the client has overcome is left out": {stale, []request{
+		"trouble that the client has overcome is left out": {stale, []entry{
 			sent(2*s, 1, "Range").prefix("/a/").failing("no leader"),
 			sent(3*s, 1, "Range").prefix("/a/").repeated(7, 9*s),
 			sent(11*s, 1, "Range").prefix("/a/").failing("timed out"),
 		}, []string{"3 Range", "11 Range"}},
-		"the line that opened a silent watch and the last request survive many errors": {stale, []request{
+		"the line that opened a silent watch and the last request survive many errors": {stale, []entry{
 			sent(1*s, 1, "Watch").prefix("/a/").watching(),
 			sent(2*s, 2, "Range").prefix("/a/"),
 			sent(11*s, 2, "Range").prefix("/a/").failing("first"),
@@ -104,12 +104,12 @@ func TestRowsExplainTheFailure(t *testing.T) {
 			sent(14*s, 5, "Range").prefix("/a/").failing("fourth"),
 			sent(30*s, 6, "Range").prefix("/a/").failing("last"),
 		}, []string{"1 Watch", "2 Range", "11 Range", "14 Range", "30 Range"}},
-		"a watch that ended long ago is shown beside reads that succeed": {stale, []request{
+		"a watch that ended long ago is shown beside reads that succeed": {stale, []entry{
 			sent(1*s, 1, "Watch").prefix("/a/").watching(),
 			sent(2*s, 2, "Count").prefix("/a/").repeated(50, 52*s),
 			sent(3*s, 1, "Watch ends").prefix("/a/").failing("compacted"),
 		}, []string{"1 Watch", "2 Count", "3 Watch ends"}},
-		"a registration gets its own lease, but no other lease and no read of its prefix": {lostKey, []request{
+		"a registration gets its own lease, but no other lease and no read of its prefix": {lostKey, []entry{
 			sent(1*s, 1, "Grant").lease(7),
 			sent(2*s, 2, "Put").key("/a/me").lease(7).writing(),
 			sent(3*s, 3, "Put").key("/b/me").lease(7).writing(),
@@ -120,27 +120,31 @@ func TestRowsExplainTheFailure(t *testing.T) {
 			sent(14*s, 5, "Status").failing("timed out"),
 			sent(15*s, 1, "Grant").failing("timed out"),
 		}, []string{"1 Grant", "2 Put", "12 KeepAlive", "15 Grant"}},
-		"a stream that waits for a connection counts if it follows a related failure": {stale, []request{
+		"a key with a secret is found": {lostKey, []entry{
+			sent(1*s, 1, "Put").key("/b/***").writing(),
+			sent(2*s, 2, "Put").key("/a/***").writing(),
+		}, []string{"2 Put"}},
+		"a stream that waits for a connection counts if it follows a related failure": {stale, []entry{
 			sent(11*s, 1, "Stream breaks").prefix("/a/").failing("connection failed"),
 			sent(11*s, 2, "Stream waits").failing("canceled"),
 		}, []string{"11 Stream breaks", "11 Stream waits"}},
-		"a lock gets its queue and its lease, but not another lock": {lostLock, []request{
+		"a lock gets its queue and its lease, but not another lock": {lostLock, []entry{
 			sent(1*s, 1, "Txn").key("/lock/7").lease(7).writing(),
 			sent(2*s, 1, "Watch").key("/lock/6").watching(),
 			sent(3*s, 2, "Txn").key("/other-lock/8").lease(8).writing(),
 			sent(4*s, 3, "KeepAlive").lease(7).failing("no response"),
 			sent(5*s, 3, "KeepAlive").lease(8).failing("no response"),
 		}, []string{"1 Txn", "2 Watch", "4 KeepAlive"}},
-		"a flood is shown without the routine": {failure(rule.Gentleness, rule.TooManyRequests, record.Topic{}), []request{
+		"a flood is shown without the routine": {failure(rule.Gentleness, rule.TooManyRequests, record.Topic{}), []entry{
 			sent(1*s, 1, "Before").key("/a").repeated(9000, 9*s),
 			sent(2*s, 2, "Routine").key("/a").repeated(50, 52*s),
 			sent(20*s, 3, "Flood").key("/b").repeated(3000, 23*s),
 			sent(20*s, 4, "Watch").key("/b").watching().repeated(3000, 23*s),
 		}, []string{"20 Flood"}},
-		"a leak gets no rows": {failure(rule.Leaks, rule.GoroutineLeft, record.Topic{}), []request{
+		"a leak gets no rows": {failure(rule.Leaks, rule.GoroutineLeft, record.Topic{}), []entry{
 			sent(11*s, 1, "Range").prefix("/a/").failing("timed out"),
 		}, nil},
-		"a key that the client never requested gets no rows": {stale, []request{
+		"a key that the client never requested gets no rows": {stale, []entry{
 			sent(11*s, 1, "Range").key("/b").failing("timed out"),
 		}, nil},
 	} {

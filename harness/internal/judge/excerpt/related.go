@@ -9,9 +9,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // related returns the requests that concern the failure, up to its end.
@@ -71,11 +73,23 @@ func (h history) keys() (ranges []delivery.Range, isHeld bool) {
 	case isOfTrial(h.Record, h.v):
 		return h.trialKeys()
 	case topic.Key != "":
-		return []delivery.Range{{Key: topic.Key}}, h.v.Check == rule.OwnKeys
+		return []delivery.Range{{Key: h.masked(topic.Key)}, {Key: topic.Key}}, h.v.Check == rule.OwnKeys
 	case h.v.Rule == rule.PromisedRecovery, h.v.Rule == rule.FailedProbes: // these concern the manager's data as a whole
 		return h.log.Followed(), false
 	}
 	return nil, false
+}
+
+// masked returns a key as the history has it, which is with *** in the place of a secret.
+func (h history) masked(key string) string {
+	for _, q := range h.log.Requests {
+		for _, r := range q.Keys {
+			if strings.Contains(r.Key, redact.Hidden) && (request.Kind{Key: r.Key}).Includes(request.Kind{Key: key}) {
+				return r.Key
+			}
+		}
+	}
+	return key
 }
 
 func prefixRange(prefix string) delivery.Range {
