@@ -10,19 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
-// stallLines returns the transcript lines for the stalls of all managers: the periods in which a view exceeded the steady-state staleness
-// limit.
-func (r *Record) stallLines() lines {
-	l := r.ownStallLines()
-	for _, other := range r.Others {
-		for _, one := range other.ownStallLines() {
-			l = append(l, one.of(other))
-		}
-	}
-	return l
-}
-
-func (r *Record) ownStallLines() (l lines) {
+// stallLines returns the transcript lines for the manager's stalls: the periods in which a view exceeded the steady-state staleness limit.
+func (r *Record) stallLines() (l lines) {
 	for _, t := range r.Tenures {
 		if r.Unseen(t) || r.Until(t) < t.From {
 			continue

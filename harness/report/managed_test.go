@@ -53,8 +53,8 @@ func TestNewRunSeparatesManagers(t *testing.T) {
 	require.Equal(t, 2, rec.Others[0].Number)
 	require.Len(t, rec.Others[0].Watches, 1)
 	require.Len(t, rec.Others[0].Staleness, 1)
-	require.Equal(t, []Violation{{3000, "", "one owner"}, {4200, "alpha", "freshness"}}, rec.Violations)
-	require.Equal(t, []Violation{{9500, "", "leaks"}}, rec.Others[0].Violations, "the verdict is about manager 2")
+	require.Equal(t, []Violation{{3000, "", "one owner", false}, {4200, "alpha", "freshness", false}}, rec.Violations)
+	require.Equal(t, []Violation{{9500, "", "leaks", false}}, rec.Others[0].Violations, "the verdict is about manager 2")
 }
 
 func TestWrongPeriodsAreSortedByTime(t *testing.T) {
@@ -71,7 +71,7 @@ func TestStoredFaultNamesTargetManager(t *testing.T) {
 		[]string{"m1"},
 		3000, 6000, 2, "T", 11950, 0, "BlackholeManager",
 		[]string{"m1"},
-		"unreachable", 0,
+		"unreachable", 0, nil,
 	}}, NewRun(twoManagers(), "").Record.Faults)
 }
 

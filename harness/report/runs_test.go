@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -62,11 +63,11 @@ func TestNewRunConvertsRecord(t *testing.T) {
 	rec := r.Record
 	require.Equal(t, 10000.0, rec.End)
 	require.Equal(t, []Fault{
-		{"HangDisk(alpha/m1)", "alpha", []string{"m1"}, 1500, -1, 0, "HungMember", 6000, 200, "HangDisk", []string{"m1"}, "hung", 0},
-		{"Alarm(alpha)", "alpha", []string{"m1"}, 3000, 4000, 0, "T", 11950, 0, "Alarm", []string{"m1"}, "Alarm", 0},
+		{"HangDisk(alpha/m1)", "alpha", []string{"m1"}, 1500, -1, 0, "HungMember", 6000, 200, "HangDisk", []string{"m1"}, "hung", 0, nil},
+		{"Alarm(alpha)", "alpha", []string{"m1"}, 3000, 4000, 0, "T", 11950, 0, "Alarm", []string{"m1"}, "Alarm", 0, nil},
 	}, rec.Faults, "a fault of a whole cluster touches all members that are in it")
 	require.Equal(t, []Watch{{"alpha", "m1", "/k", 500, 4000, ""}, {"alpha", "m2", "/k", 4500, -1, "watch is stale"}}, rec.Watches)
-	require.Equal(t, []Violation{{4200, "alpha", "freshness"}}, rec.Violations)
+	require.Equal(t, []Violation{{4200, "alpha", "freshness", false}}, rec.Violations)
 	require.Equal(t, []ViolationPeriod{{Cluster: "alpha", Managers: []int{1}, From: 4200, To: 5000}}, rec.Periods)
 	require.Equal(t, []Commit{{2000, "alpha", "thing t", "1", 7}}, rec.Commits)
 	require.Equal(t, []View{{5000, "alpha", 7, []string{"thing t = 1"}}}, rec.Views)
@@ -80,6 +81,61 @@ func TestNewRunConvertsRecord(t *testing.T) {
 	}
 	require.Equal(t, []Error{{4000, "alpha", "watch is stale", 0}}, rec.Errors)
 	require.NotEmpty(t, rec.Transcript)
+}
+
+func TestEachMarkHasALineInTheTranscript(t *testing.T) {
+	r := testResult()
+	later := record.Violation{Cluster: "alpha", From: 7 * time.Second, To: 8 * time.Second}
+	r.Verdicts[0].Violations = append(r.Verdicts[0].Violations, later)
+
+	rec := NewRun(r, "").Record
+	require.Equal(t, []Violation{{4200, "alpha", "freshness", false}, {7000, "alpha", "freshness", true}}, rec.Violations)
+	for _, v := range rec.Violations {
+		require.Contains(t, rec.Transcript, Entry{At: v.At, Cluster: "alpha", Text: "check freshness FAILS"})
+	}
+}
+
+func TestOnlyTheRecordedTrialIsMarked(t *testing.T) {
+	r := testResult()
+	r.Trials = []*harness.Result{{}, {}}
+	r.Verdicts = append(r.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, At: time.Second, Trial: "another"})
+	require.Equal(t, NewRun(testResult(), "").Record, NewRun(r, "").Record)
+}
+
+func TestRequestsAreSavedOnceInTheTranscript(t *testing.T) {
+	const s = time.Second
+	r := testResult()
+	r.Record.Deliveries = map[string]*delivery.Log{"alpha": {RequestsFullAt: 6 * s, Requests: []delivery.Request{
+		{Method: "Range", Site: "shop.go:29", Count: 3, At: s, Last: 3 * s, Done: 3 * s},
+		{Method: "Put", Count: 1, At: 4 * s, Last: 4 * s, Done: 5 * s, Failed: true},
+		{Method: "Put", Count: 1, At: 5 * s, Last: 5 * s, Done: delivery.Never},
+	}}}
+	var file bytes.Buffer
+	require.NoError(t, Write(&file, NewRun(r, "")))
+	require.Equal(t, 1, strings.Count(file.String(), "shop.go:29"))
+	runs, err := Read(&file)
+	require.NoError(t, err)
+
+	var saved []Requests
+	for _, e := range runs[0].Record.Transcript {
+		if e.Requests != (Requests{}) {
+			saved = append(saved, e.Requests)
+		}
+	}
+	require.Equal(t, []Requests{
+		{1, RequestsNormal, 3, 3000, 3000},
+		{1, RequestsFailed, 1, 4000, 5000},
+		{1, RequestsWaited, 1, 5000, 10_000},
+		{Manager: 1, Outcome: RequestsUnrecorded},
+	}, saved)
+}
+
+func TestLargerSideOfAPartition(t *testing.T) {
+	one, two := []string{"m2"}, []string{"m1", "m3"}
+	require.Equal(t, two, largerSide(record.Fault{On: two, Against: one}))
+	require.Equal(t, two, largerSide(record.Fault{On: one, Against: two}))
+	require.Empty(t, largerSide(record.Fault{On: one, Against: []string{"m1"}}))
+	require.Empty(t, largerSide(record.Fault{On: two}))
 }
 
 func TestListsAreNeverNull(t *testing.T) {
@@ -101,7 +157,7 @@ func TestViolationsAreSortedByTime(t *testing.T) {
 	r := testResult()
 	r.Verdicts = append(r.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, At: time.Second},
 		record.Verdict{Check: "load", Outcome: record.Failed})
-	require.Equal(t, []Violation{{1000, "", "leaks"}, {4200, "alpha", "freshness"}}, NewRun(r, "").Record.Violations,
+	require.Equal(t, []Violation{{1000, "", "leaks", false}, {4200, "alpha", "freshness", false}}, NewRun(r, "").Record.Violations,
 		"that of load has no instant")
 }
 

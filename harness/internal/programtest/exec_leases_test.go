@@ -47,7 +47,7 @@ func TestTranscriptHidesSecretInLeasedKey(t *testing.T) {
 	r := harness.Repeat(t, func() *harness.Result {
 		return harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: &timing})
 	})
-	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "put /sessions/*** (lease ")
+	require.Regexp(t, `[pP]ut /sessions/\*\*\* \(lease `, r.Record.Transcript(record.TranscriptOptions{}))
 }
 
 // TestCleanupProgram is a program that runs in a child process. It registers a leased key, and deletes the key when the lease is lost. Its

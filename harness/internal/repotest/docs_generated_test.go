@@ -183,8 +183,8 @@ func TestGeneratedReadmePictureMatchesScenario(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, runs, 1)
 	o := lanes.Options{Standalone: true}
-	if from, to, ok := lanes.Focus(runs[0]); ok {
-		o.From, o.To = from, to
+	if _, to, ok := lanes.Focus(runs[0]); ok {
+		o.To = to // the picture begins at 0 s, because the client sends its requests only at its start
 	}
 	var picture bytes.Buffer
 	require.NoError(t, lanes.Draw(&picture, runs[0], o))
@@ -194,7 +194,7 @@ func TestGeneratedReadmePictureMatchesScenario(t *testing.T) {
 		require.Less(t, len(picture), 150_000)
 		for _, text := range []string{
 			"hung, still believes it leads", "stuck for ", "sent ▼", "✗ freshness", `<path class="over"`,
-			"“up to date”",
+			"“up to date”", ">requests<",
 		} {
 			require.Contains(t, picture, text, "run make docs to redraw it")
 		}

@@ -221,7 +221,7 @@ func (h *streamHistory) endWatch(id int64, why error) {
 	if !watch.entry.OpensWatch {
 		return
 	}
-	watch.entry.Method, watch.entry.OpensWatch = "Watch ends", false
+	watch.entry.Method, watch.entry.OpensWatch, watch.entry.EndsWatch = "Watch ends", false, true
 	if pending := h.caller.begin(watch.entry); why != nil {
 		h.caller.fail(pending, h.member, why)
 	} else {

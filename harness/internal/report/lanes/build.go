@@ -68,9 +68,12 @@ func marksOf(run report.Run) (marks []mark) {
 			i := slices.IndexFunc(marks, func(m mark) bool { return m.at == v.At && m.cluster == v.Cluster && m.manager == number })
 			switch {
 			case i < 0:
-				marks = append(marks, mark{at: v.At, class: "violation", cluster: v.Cluster, manager: number, checks: []string{v.Check}})
+				marks = append(marks, mark{
+					at: v.At, class: "violation", cluster: v.Cluster, manager: number, checks: []string{v.Check}, isRepeat: v.Repeat,
+				})
 			case !slices.Contains(marks[i].checks, v.Check):
 				marks[i].checks = append(marks[i].checks, v.Check)
+				marks[i].isRepeat = marks[i].isRepeat && v.Repeat
 			}
 		}
 	}
@@ -113,6 +116,7 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 			lanes.curve = nil
 		}
 		lanes.name, lanes.viewless = managerName(r, m.Number), r.Viewless
+		lanes.requests = requestsOf(r, max(m.Number, 1), c.Name)
 		if len(r.Clusters) == 1 || hasCluster(managers, max(m.Number, 1), c.Name) {
 			lanes.effects = cl.effectsOf(m)
 		}
@@ -177,7 +181,7 @@ func memberOf(r *report.Record, managers []report.Other, cluster, name string, e
 	}
 	m.roles = splitSegments(edges, func(during span) segment { return roleOf(r, beliefs, cluster, name, during) })
 	for _, f := range r.Faults {
-		if f.Cluster == cluster && slices.Contains(f.On, name) {
+		if f.Cluster == cluster && slices.Contains(f.On, name) && !slices.Contains(f.LargerSide, name) {
 			m.faults = append(m.faults, newFaultSpan(r, f, len(managers) > 1, end))
 		}
 	}

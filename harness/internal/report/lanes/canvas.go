@@ -88,8 +88,8 @@ func (c *canvas) path(class, d, attrs string) {
 	}
 }
 
-// pin draws a text that begins at an instant, or ends there if it would otherwise run off the picture. A text that overlaps another is
-// hidden until a zoom separates them. lanes.js repeats this layout after each zoom.
+// pin draws a text that begins at an instant, or ends there if it would otherwise run off the picture. If it fits on neither side, it
+// begins at the left edge. A text that overlaps another is hidden until a zoom separates them. lanes.js repeats this layout after a zoom.
 func (c *canvas) pin(class string, at float64, y int, text string) {
 	if at < c.begin {
 		return
@@ -99,6 +99,10 @@ func (c *canvas) pin(class string, at float64, y int, text string) {
 	if extent.to > c.width-rightPad {
 		x, attrs = x-2*labelPad, ` text-anchor="end"`
 		extent = span{x - long, x}
+	}
+	if extent.from < gutter && at >= c.from {
+		x, attrs = gutter, ""
+		extent = span{x, x + long}
 	}
 	if slices.ContainsFunc(c.pins[y], func(other span) bool { return extent.overlap(other).length() > 0 }) {
 		attrs += ` visibility="hidden"`

@@ -55,7 +55,9 @@ func Focus(run report.Run) (from, to float64, ok bool) {
 		}
 	}
 	for _, m := range s.marks {
-		reach(m.at)
+		if !m.isRepeat {
+			reach(m.at)
+		}
 	}
 	if from > to {
 		return 0, 0, false

@@ -1,8 +1,8 @@
 "use strict";
 
-// attachLanes makes pictures of lanes live: they are zoomed and moved by wheel, drag and keys, and say what is under the pointer. frame is the element around
-// the picture, which takes the focus. tip is the element, shared by all frames of a page, that shows what is under the pointer. The handlers are called with
-// instants in milliseconds of the run; each may be left out:
+// attachLanes makes pictures of lanes live: they are zoomed and moved by Ctrl and the wheel, by drag and by keys, and say what is under the pointer.
+// frame is the element around the picture, which takes the focus. tip is the element, shared by all frames of a page, that shows what is
+// under the pointer. The handlers are called with instants in milliseconds of the run; each may be left out:
 //   near(at)               more lines for the tip, as a list
 //   pick(at, event)        an instant was clicked
 //   step(direction)        the reader wants the next (1) or the previous (-1) event
@@ -97,8 +97,9 @@ function attachLanes(frame, tip, handlers) {
     const start = x(+t.dataset.t);
     if (t.dataset.u === undefined) {
       const long = t.textContent.length * 7;
-      const left = start + 3 + long > width - right; // it would not end inside the picture
-      const takes = left ? [start - 3 - long, start - 3] : [start + 3, start + 3 + long];
+      let left = start + 3 + long > width - right; // it would not end inside the picture
+      let takes = left ? [start - 3 - long, start - 3] : [start + 3, start + 3 + long];
+      if (takes[0] < gutter && start >= gutter) [left, takes] = [false, [gutter, gutter + long]];
       const others = pins[t.getAttribute("y")] ||= [];
       const hidden = others.some(other => takes[0] < other[1] && other[0] < takes[1]);
       if (!hidden) others.push(takes);
@@ -182,11 +183,10 @@ function attachLanes(frame, tip, handlers) {
   const inside = px => px - svg.getBoundingClientRect().left;
 
   frame.addEventListener("wheel", e => {
-    // Without the focus and without a key, the wheel scrolls the page.
-    if (!svg || !e.ctrlKey && !e.metaKey && !frame.contains(document.activeElement)) return;
+    // Without a key, the wheel scrolls the page. A pinch on a trackpad arrives as the wheel with Ctrl.
+    if (!svg || !e.ctrlKey && !e.metaKey) return;
     e.preventDefault();
-    if (Math.abs(e.deltaX) > Math.abs(e.deltaY)) pan(e.deltaX / plot());
-    else zoom(Math.exp(-e.deltaY / 400), clamp(instant(inside(e.clientX)), from, to));
+    zoom(Math.exp(-e.deltaY / 400), clamp(instant(inside(e.clientX)), from, to));
   }, {passive: false});
 
   frame.addEventListener("pointerdown", e => {

@@ -81,6 +81,40 @@ func TestFaultIsDrawnOnTargetMembers(t *testing.T) {
 	require.Contains(t, tips(render(t, r, lanes.Options{})), "LoseQuorum(alpha): m2 is down")
 }
 
+func TestPartitionIsDrawnOnItsSmallerSide(t *testing.T) {
+	r := sample.HungLeader()
+	f := &r.Record.Faults[0]
+	f.Text, f.Word, f.On, f.LargerSide = "Partition", "cut off", []string{"m1", "m3", "m2"}, []string{"m1", "m3"}
+	picture := render(t, r, lanes.Options{})
+	require.Contains(t, tips(picture), "Partition: m2 is cut off")
+	require.Equal(t, 1, strings.Count(picture, "is cut off"))
+}
+
+func TestRepeatedFailureIsMarkedButNotFocused(t *testing.T) {
+	r := sample.HungLeader()
+	_, want, _ := lanes.Focus(r)
+	r.Record.Violations = append(r.Record.Violations, report.Violation{At: 50_000, Cluster: "alpha", Check: "freshness", Repeat: true})
+	require.Contains(t, render(t, r, lanes.Options{}), ">✗ freshness 50.00s</text>")
+	_, to, _ := lanes.Focus(r)
+	require.Equal(t, want, to)
+}
+
+func TestStuckViewIsRedOnlyIfACheckFailed(t *testing.T) {
+	r := sample.HungLeader()
+	require.Contains(t, render(t, r, lanes.Options{}), `<rect class="still"`)
+	r.Record.Periods = nil
+	picture := render(t, r, lanes.Options{})
+	require.NotContains(t, picture, `<rect class="still"`)
+	require.Contains(t, picture, `<rect class="tolerated"`)
+}
+
+func TestNarrowPictureKeepsTheStartOfALabel(t *testing.T) {
+	r := sample.HungLeader()
+	r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline, Cluster: "alpha", Check: "honesty"})
+	picture := render(t, r, lanes.Options{Width: 390, To: 2 * sample.Deadline})
+	require.Regexp(t, `<text class="mark violation" data-t="15350" x="136" y="\d+">✗ freshness, honesty`, picture)
+}
+
 func TestStalenessMarkFollowsVerdict(t *testing.T) {
 	r := sample.HungLeader()
 	picture := render(t, r, lanes.Options{})

@@ -10,8 +10,8 @@ import (
 // Key is one entry of the legend. Class is the CSS class of its colour sample, and Words is its explanation.
 type Key struct{ Class, Words string }
 
-// Legend returns the legend for the pictures of runs, in the order of the lanes. It includes the entries for locks, probes, work and the
-// cause of a shrunk failure only if one of the runs needs them.
+// Legend returns the legend for the pictures of runs, in the order of the lanes. It includes the entries for requests, locks, probes, work
+// and the cause of a shrunk failure only if one of the runs needs them.
 func Legend(runs []report.Run) []Key {
 	keys := []Key{
 		{"leads", "leads: a majority follows it"},
@@ -21,7 +21,8 @@ func Legend(runs []report.Run) []Key {
 		{"hurt", "a fault, with its name"},
 		{"watch", "the manager watches this member"},
 		{"updates", "updates: committed in etcd, sent to the manager, seen in its view"},
-		{"still", "the view is stuck"},
+		{"tolerated", "the view is stuck"},
+		{"still", "it is stuck for too long"},
 		{"excused", "any staleness is allowed, for recovery"},
 		{"allowed", "allowed staleness (age of the oldest missing update)"},
 		{"over", "staler than allowed"},
@@ -29,6 +30,10 @@ func Legend(runs []report.Run) []Key {
 	}
 	if slices.ContainsFunc(runs, func(r report.Run) bool { return r.Inevitable != nil }) {
 		keys = append(keys, Key{"inevitable", "the cause: the failure occurs even if all faults are healed at this moment"})
+	}
+	if slices.ContainsFunc(runs, hasRequests) {
+		keys = append(keys, Key{"series", "requests succeed (dotted: a series)"},
+			Key{"waited", "a request waits"}, Key{"refused", "a request fails"})
 	}
 	if anyManager(hasClaims, runs...) {
 		keys = append(keys, Key{"claim", "a manager claims to own it"},
@@ -64,6 +69,10 @@ func (c *canvas) legend(run report.Run) {
 		{"excused", "", "any staleness is allowed"},
 		{"over", "", "staler than allowed"},
 	}
+	if hasRequests(run) {
+		keys = append(keys, key{"request normal series", "", "requests succeed (dotted: a series)"},
+			key{"request waited", "", "a request waits"}, key{"request failed", "", "a request fails"})
+	}
 	if anyManager(hasClaims, run) {
 		keys = append(keys, key{"claim", "", "claims to own it"}, key{"standing", "", "an owner's key exists"},
 			key{"wrongly", "wrong", "claimed wrongly"})
@@ -76,6 +85,9 @@ func (c *canvas) legend(run report.Run) {
 		high, fill := 11, ""
 		if k.class == "sits" || k.class == "standing" {
 			high = watchBarHeight
+		}
+		if k.class == "request normal series" {
+			high = 1
 		}
 		if x > 8 && x+30+textWidth(k.words) > c.width {
 			x = 8

@@ -66,6 +66,7 @@ func (m managerLanes) describe(cluster string) (list []string) {
 		}
 		list = append(list, fmt.Sprintf("%s, own keys: %s.", of, strings.Join(parts, "; ")))
 	}
+	list = append(list, m.requests.describe(of)...)
 	for _, w := range m.watches {
 		var parts []string
 		for _, s := range w.watches {
