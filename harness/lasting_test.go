@@ -109,7 +109,7 @@ func TestStallingViewNeverPasses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := c.run(t)
 			require.Equal(t, []string{"freshness"}, r.FailedChecks(), r.String())
-			require.LessOrEqual(t, r.Recovery, time.Duration(0), "it has no recovery time")
+			require.Negative(t, r.Recovery, "it has not recovered, whether or not the scenario has measured that")
 			require.Regexp(t, c.symptom, r.Failed()[0].Symptom)
 		})
 	}
