@@ -39,7 +39,7 @@ func newMerge(c Catalogue) *cobra.Command {
 	}
 	f := cmd.Flags()
 	flags.add(f)
-	flags.saveFlags.addJUnit(f)
+	flags.saveFlags.addReports(f)
 	f.StringVar(&flags.plot, "plot", "", "plot the failures, the recovery times and, with --verbose, the bounds to this `file`; "+
 		plotFormatsHelp())
 	return cmd

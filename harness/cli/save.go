@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -36,13 +37,14 @@ type saveFlags struct {
 const titleUsage = "the `heading` of the report (default: Stormwatch, or the name of its only run)"
 
 func (s *saveFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&s.page, "report", "", "write an HTML report to this `file`")
 	f.StringVar(&s.title, "title", "", titleUsage)
 	f.StringVar(&s.runs, "record", "", "save the full record of each run to this `file`; the report command reads it")
-	s.addJUnit(f)
+	s.addReports(f)
 }
 
-func (s *saveFlags) addJUnit(f *pflag.FlagSet) {
+// addReports defines the flags for the outputs that need no records.
+func (s *saveFlags) addReports(f *pflag.FlagSet) {
+	f.StringVar(&s.page, "report", "", "write an HTML report to this `file`")
 	f.StringVar(&s.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 }
 
@@ -55,11 +57,13 @@ type saver struct {
 	baseline string                  // a description of the baseline; empty without --against
 	faults   func(report.Run) string // see saveFlags
 	stdout   *terminal.StickyWriter  // the command's standard output, or nil
+	started  time.Time               // when the command started
 
 	mu       sync.Mutex // guards the fields below
 	cases    junit.Report
 	summary  string // the HTML report's summary line; empty for the default
 	count    int
+	shrunk   int // how many of count are shrunk copies, and so no runs
 	pageRuns page.Collector
 	writeErr error // the first error from writing the --record file
 }
@@ -72,7 +76,7 @@ func (s *saveFlags) open(o *outputs) (*saver, error) {
 	if s.page == "" && s.runs == "" && s.junit == "" {
 		return nil, nil
 	}
-	k := &saver{title: s.title, baseline: s.baseline, faults: s.faults, stdout: o.stdout}
+	k := &saver{title: s.title, baseline: s.baseline, faults: s.faults, stdout: o.stdout, started: time.Now().UTC().Truncate(time.Second)}
 	var page *outFile
 	for _, one := range []struct {
 		flag, name string
@@ -127,6 +131,7 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 	}
 	run := report.NewRun(r, schedule)
 	run.Inevitable = inevitable
+	run.Started = s.started
 	s.add(run)
 }
 
@@ -135,6 +140,9 @@ func (s *saver) add(run report.Run) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
+	if run.Inevitable != nil {
+		s.shrunk++
+	}
 	if s.runs != nil && s.writeErr == nil {
 		s.writeErr = report.Write(s.runs, run)
 	}

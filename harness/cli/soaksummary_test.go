@@ -109,6 +109,13 @@ func TestSoakFailsOnlyForNewProblems(t *testing.T) {
 	var s soak.Summary
 	require.NoError(t, json.Unmarshal([]byte(c.stdout), &s))
 	require.Equal(t, soak.Known, s.Failures[0].Status)
+
+	c = call(t.Context(), "merge", "night", "--known", "known.txt", "--report", "merged.html")
+	require.Equal(t, exitPassed, c.code, c.stderr)
+	require.Contains(t, readText(t, "merged.html"), "<h2>known: stale-watch: ")
+	c = call(t.Context(), "report", "night")
+	require.Equal(t, exitUsage, c.code)
+	require.Contains(t, c.stderr, "use merge with --report")
 }
 
 func TestSoakFirstSkipsKnownProblems(t *testing.T) {

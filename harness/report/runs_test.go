@@ -215,7 +215,7 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 		for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice {
 			of = of.Elem()
 		}
-		if of.Kind() != reflect.Struct {
+		if of.Kind() != reflect.Struct || of == reflect.TypeFor[time.Time]() {
 			return
 		}
 		for i := range of.NumField() {

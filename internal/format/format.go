@@ -75,3 +75,15 @@ func BoundName(saved string) string {
 
 // Seconds formats milliseconds as seconds, with three decimals.
 func Seconds(ms float64) string { return fmt.Sprintf("%.3fs", ms/1000) }
+
+// Recovery formats a cell of the column RECOVERY from milliseconds. It returns "-" if bound is zero, because nothing was measured. A
+// negative took means that the client did not recover, and the cell then says how long the run waited, as in ">30.000s".
+func Recovery(took, waited, bound float64) string {
+	switch {
+	case bound <= 0:
+		return "-"
+	case took < 0:
+		return ">" + Seconds(max(waited, bound))
+	}
+	return Seconds(took)
+}

@@ -3,10 +3,12 @@ package page_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/cdproto/input"
@@ -20,21 +22,32 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil/browser"
 )
 
-// open writes the HTML report of runs to a file, and opens the file in a new browser tab. When the test ends, it requires that the browser
-// has reported no errors and has loaded no other file.
+// open writes the HTML report of runs to a file, and visits it.
 func open(t *testing.T, in context.Context, runs []report.Run, o page.Options) *browser.Tab {
+	t.Helper()
+	return openWritten(t, in, func(w io.Writer) error { return page.Write(w, runs, o) })
+}
+
+func openWritten(t *testing.T, in context.Context, write func(io.Writer) error) *browser.Tab {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "report.html")
 	file, err := os.Create(path)
 	require.NoError(t, err)
-	require.NoError(t, page.Write(file, runs, o))
+	require.NoError(t, write(file))
 	require.NoError(t, file.Close())
+	return visit(t, in, (&url.URL{Scheme: "file", Path: path}).String())
+}
+
+// visit opens an address in a new browser tab. When the test ends, it requires that the browser has reported no errors and has loaded no
+// other file.
+func visit(t *testing.T, in context.Context, address string) *browser.Tab {
+	t.Helper()
 	p := browser.NewTab(t, in)
-	address := url.URL{Scheme: "file", Path: path}
-	p.Do(chromedp.Navigate(address.String()))
+	p.Do(chromedp.Navigate(address))
 	t.Cleanup(func() {
+		file, _, _ := strings.Cut(address, "#")
 		require.Empty(t, p.Problems(), "the browser's complaints")
-		require.Equal(t, []string{address.String()}, p.Requests(), "the page loads nothing but itself")
+		require.Equal(t, []string{file}, p.Requests(), "the page loads nothing but itself")
 	})
 	return p
 }

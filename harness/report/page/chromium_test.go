@@ -30,12 +30,12 @@ func TestReportPageInBrowser(t *testing.T) {
 
 	t.Run("shows the summary and command and verdicts of each run", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
-		require.Equal(t, []string{"naive", "naive", "reference"},
-			browser.Eval[[]string](p, `[...document.querySelectorAll(".run td:nth-child(3)")].map(e => e.textContent)`))
+		require.Equal(t, []string{"naive", "naive", "reference"}, visible(p, "tr.run td:nth-child(4)"))
+		p.Do(click("tr.run a"))
 		require.Equal(t, "For 16.5 seconds the program showed old data while claiming to be up to date.", text(p, ".sentence"))
-		require.Equal(t, "stormwatch run hung-leader-disk --manager naive", text(p, `[data-is="again"]`))
+		require.Equal(t, "stormwatch run hung-leader-disk --manager naive", text(p, "#run .again pre"))
 		require.Equal(t, "2s for 18s HangDisk(alpha/leader)\n", text(p, `[data-is="schedule"]`))
-		require.Regexp(t, `^✗ freshness failed`, text(p, `[data-is="verdicts"] > li`))
+		require.Regexp(t, `^✗ freshness failed`, text(p, ".verdicts > li"))
 		require.Regexp(t, `^the view of alpha was stale .*$`, text(p, `.evidence li:first-child`))
 		require.Equal(t, "alpha: checkpoint <backup> = 3 was not shown & more", text(p, `.evidence li:last-child`))
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
@@ -45,9 +45,8 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.True(t, browser.Eval[bool](p,
 			`document.querySelector("svg.lanes").getAttribute("aria-labelledby").split(" ").every(id => `+
 				`document.getElementById(id).textContent)`))
-		p.Do(click("#run-2 .open"))
-		require.Equal(t, "Not judged: disk full.", text(p, "#run-2 .sentence"))
-		require.True(t, browser.Eval[bool](p, `document.querySelector("#run-2 [data-is=picture]").hidden`), "there is no picture of it")
+		p.Do(click(".introduction a"))
+		require.Len(t, visible(p, "tr.run"), 3)
 	})
 
 	t.Run("begins with the summary and hides the table if there is only one run", func(t *testing.T) {
@@ -68,14 +67,11 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, "Ours", text(open(t, b, []report.Run{r}, page.Options{Title: "Ours"}), "h1"))
 	})
 
-	t.Run("shows and finds the problems of a run", func(t *testing.T) {
+	t.Run("shows the problems of an open run", func(t *testing.T) {
 		p := open(t, b, []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive", "haproxy")}, page.Options{})
-		require.Positive(t, browser.Eval[float64](p, `document.querySelector("#run-1 svg.lanes").getBoundingClientRect().height`),
-			"the first problem's timeline is open")
-		p.Do(click("#run-2 .open"))
-		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix in the client: .*without a code change: .*HAProxy", text(p, "#run-2 .problems"))
-		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("stale-watch"))
-		require.Equal(t, "1 of 2 runs", text(p, "#count"))
+		p.Do(click(`tr.run a[href="#run=2"]`))
+		require.Regexp(t, "new: no-keepalive: .*"+symptom+"Fix in the client: .*without a code change: .*HAProxy",
+			text(p, "#run .problems"))
 	})
 
 	t.Run("lists the note on how many trials passed after the verdicts", func(t *testing.T) {
@@ -83,7 +79,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		r.Verdicts = append(r.Verdicts,
 			record.Verdict{Check: rule.Impact, Outcome: record.Skipped, Rule: rule.Note, Evidence: "9 trials passed"})
 		p := open(t, b, []report.Run{r}, page.Options{})
-		require.Equal(t, "9 trials passed", text(p, `[data-is="verdicts"] > li:last-child`))
+		require.Equal(t, "9 trials passed", text(p, ".verdicts > li:last-child"))
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
 	})
 
@@ -96,15 +92,14 @@ func TestReportPageInBrowser(t *testing.T) {
 			trial.Again = "try " + schedule
 			r.Trials = append(r.Trials, trial)
 		}
-		const countPictures = `document.querySelectorAll("svg.lanes").length`
 
 		p := open(t, b, []report.Run{r}, page.Options{})
-		require.Equal(t, "try worst", text(p, `.trials > [open] [data-is="again"]`))
-		require.Equal(t, 1, browser.Eval[int](p, countPictures))
-
-		p.Do(click(".trials > :last-child > summary"))
-		require.Equal(t, "try other", text(p, `.trials > :last-child [data-is="again"]`))
-		require.Equal(t, 2, browser.Eval[int](p, countPictures))
+		require.Equal(t, []string{"other", "worst"}, visible(p, ".parts a"))
+		p.Do(click(".parts a"))
+		require.Equal(t, []string{"try other"}, visible(p, ".again pre"))
+		require.Len(t, visible(p, "svg.lanes"), 1)
+		p.Do(click(".introduction a"))
+		require.Equal(t, []string{r.Again}, visible(p, ".again pre"))
 	})
 
 	t.Run("rescales the staleness axis to the visible period after a zoom", func(t *testing.T) {
@@ -112,49 +107,17 @@ func TestReportPageInBrowser(t *testing.T) {
 		r.Record.Staleness[1].Points[2] = [2]float64{sample.Heals, 18 * 60_000}
 		p := open(t, b, []report.Run{r}, page.Options{})
 		require.Equal(t, "18m0s", text(p, "text.top"))
-		p.Do(focusOn(".frame"), click(`.log [data-i="2"]`))
+		p.Do(focusOn(".frame"), click(".log li:nth-child(3)"))
 		for range 8 {
 			p.Do(click(`[data-is="in"]`))
 		}
 		p.WaitFor(`parseFloat(document.querySelector("text.top").textContent) < 60`)
 	})
 
-	t.Run("filters the runs by verdict and by search text", func(t *testing.T) {
+	t.Run("opens a run and zooms its timeline with the keyboard", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
-		shown := func() []string {
-			return browser.Eval[[]string](p, `[...document.querySelectorAll(".run:not([hidden])")].map(e => e.id)`)
-		}
-		p.Do(runJS(`(() => { const e = document.querySelector("[name=verdict]"); e.value = "failed"; e.dispatchEvent(new ` +
-			`Event("input", {bubbles: true})); })()`))
-		require.Equal(t, []string{"run-1"}, shown())
-		require.Equal(t, "1 of 3 runs", text(p, "#count"))
-		p.Do(click(`[type="reset"]`))
-		p.WaitFor(`document.querySelector("#count").textContent === "3 runs"`)
-		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("BACKUP"))
-		require.Equal(t, "BACKUP", browser.Eval[string](p, `document.activeElement.value`))
-		require.Equal(t, []string{"run-1"}, shown(), "the text of the evidence is searched")
-	})
-
-	t.Run("sorts the runs by recovery time after a click on the column heading", func(t *testing.T) {
-		p := open(t, b, three, page.Options{})
-		ids := func() []string {
-			return browser.Eval[[]string](p, `[...document.querySelectorAll(".run")].map(e => e.id)`)
-		}
-		require.Equal(t, []string{"run-1", "run-2", "run-3"}, ids(), "what did not pass comes first")
-		p.Do(click("th:nth-child(7) button"))
-		require.Equal(t, []string{"run-2", "run-3", "run-1"}, ids(), "no recovery, three seconds, not in time")
-		require.Equal(t, "ascending", browser.Eval[string](p, `document.querySelector("th:nth-child(7)").getAttribute("aria-sort")`))
-		p.Do(click("th:nth-child(7) button"))
-		require.Equal(t, []string{"run-1", "run-3", "run-2"}, ids())
-	})
-
-	t.Run("moves between runs and zooms the timeline with the keyboard", func(t *testing.T) {
-		p := open(t, b, three, page.Options{})
-		p.Do(click("#run-1 .open")) // the first run starts out expanded, so this click collapses it
-		p.Do(focusOn("#run-1 .open"), chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.ArrowUp))
-		require.Equal(t, "run-2", browser.Eval[string](p, `document.activeElement.closest("tbody").id`))
-		p.Do(chromedp.KeyEvent(kb.ArrowUp), chromedp.KeyEvent(kb.Enter))
-		require.Equal(t, "true", browser.Eval[string](p, `document.activeElement.getAttribute("aria-expanded")`))
+		p.Do(focusOn("tr.run a"), chromedp.KeyEvent(kb.Enter))
+		require.Equal(t, "run", browser.Eval[string](p, "document.activeElement.id"))
 		p.Do(focusOn(".frame"))
 		before := visibleSeconds(p)
 		p.Do(chromedp.KeyEvent("+"))
@@ -165,8 +128,6 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Contains(t, text(p, `[data-is="said"]`), "manager started")
 		p.Do(chromedp.KeyEvent("n"), chromedp.KeyEvent("n"), chromedp.KeyEvent("p"))
 		require.Contains(t, text(p, `[data-is="said"]`), "HangDisk(alpha/m1) begins")
-		p.Do(chromedp.KeyEvent(kb.Escape))
-		require.Equal(t, "false", browser.Eval[string](p, `document.activeElement.getAttribute("aria-expanded")`))
 	})
 
 	t.Run("zooms by wheel and drag and buttons", func(t *testing.T) {
@@ -179,7 +140,9 @@ func TestReportPageInBrowser(t *testing.T) {
 		p.Do(focusOn(".frame"))
 		x, y := center(p, ".frame")
 		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseWheel, x, y,
-			func(p *input.DispatchMouseEventParams) { p.DeltaX, p.DeltaY = 1, -200 }))
+			func(p *input.DispatchMouseEventParams) {
+				p.DeltaX, p.DeltaY, p.Modifiers = 1, -200, int64(kb.ModifierCtrl)
+			}))
 		p.WaitFor(`rangeLength() < 39`)
 		from := browser.Eval[string](p, `document.querySelector("[data-is=range]").textContent`)
 		p.Do(chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, x, y, leftButton),
@@ -197,7 +160,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		shown := `[...document.querySelectorAll("svg.lanes text.violation")].filter(e => ` +
 			`getComputedStyle(e).visibility === "visible").length`
 		p.WaitFor(shown + " === 1")
-		p.Do(click(`.log [data-i="2"]`), focusOn(".frame"))
+		p.Do(click(".log li:nth-child(3)"), focusOn(".frame"))
 		for range 5 {
 			p.Do(chromedp.KeyEvent("+"))
 		}
@@ -206,7 +169,7 @@ func TestReportPageInBrowser(t *testing.T) {
 
 	t.Run("links a transcript line and its time in the timeline in both directions", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
-		p.Do(click(`.log [data-i="2"]`))
+		p.Do(click(".log li:nth-child(3)"))
 		require.Equal(t, "visible", browser.Eval[string](p, `document.querySelector(".cursor.chosen").getAttribute("visibility")`))
 		at := browser.Eval[float64](p, `+document.querySelector(".cursor.chosen").getAttribute("x1")`)
 		leads := browser.Eval[float64](p,
@@ -261,21 +224,21 @@ func TestReportPageInBrowser(t *testing.T) {
 
 	t.Run("copies the command", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
-		p.Do(click(`[data-is="copy"]`))
-		p.WaitFor(`["copied", "selected"].includes(document.querySelector("[data-is=copied]").textContent)`)
+		p.Do(click(".copy"))
+		p.WaitFor(`["Copied", "Selected"].includes(document.querySelector(".copy").textContent)`)
 	})
 
 	t.Run("opens fifty runs in a moment", func(t *testing.T) {
 		begin := time.Now()
 		p := open(t, b, sample.Long(50), page.Options{})
-		require.Equal(t, "50 runs", text(p, "#count"))
+		require.Len(t, visible(p, "tr.run"), 50)
 		t.Logf("the page was complete %v after its start by the browser's clock, and %v with its making and a new tab",
 			time.Duration(browser.Eval[float64](p, `performance.getEntriesByType("navigation")[0].loadEventEnd`)*1e6), time.Since(begin))
 		// The report should open in under two seconds. The test allows five times as long, because other tests load the machine.
 		const most = 5 * 2000
 		require.Less(t, browser.Eval[float64](p, `performance.getEntriesByType("navigation")[0].loadEventEnd`), float64(most))
 		began := browser.Eval[float64](p,
-			`(() => { const t = performance.now(); document.querySelector("#run-2 .open").click(); `+
+			`(() => { const t = performance.now(); document.querySelector("tr.run a").click(); `+
 				`document.body.offsetHeight; return performance.now() - t; })()`)
 		require.Less(t, began, float64(most), "to open a run, in milliseconds")
 	})

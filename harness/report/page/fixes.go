@@ -28,7 +28,7 @@ func fixesOf(problems []problem) (list []fix) {
 		}
 	}
 
-	if slices.ContainsFunc(problems, func(p problem) bool { return len(p.Remedies) > 0 }) {
+	if slices.ContainsFunc(problems, func(p problem) bool { return p.HAProxyHelps }) {
 		summary, text := haproxy.Explain()
 		list = append(list, fix{fixID(diagnosis.HAProxy), diagnosis.HAProxy + ": " + summary, toHTML(text)})
 	}

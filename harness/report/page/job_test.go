@@ -19,7 +19,7 @@ func TestSavedJobHasAStoryAndNoPicture(t *testing.T) {
 
 	var html strings.Builder
 	require.NoError(t, Write(&html, []report.Run{run}, Options{}))
-	require.Contains(t, html.String(), "<h2>The job hangs</h2>")
+	require.Contains(t, html.String(), "<h2>new: The job hangs</h2>")
 	require.Contains(t, html.String(), "<td>Put /&lt;b&gt;</td><td>FAULT: refused</td>")
-	require.NotContains(t, html.String(), `"svg":`)
+	require.NotContains(t, html.String(), "<svg")
 }

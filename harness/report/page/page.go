@@ -1,11 +1,11 @@
 // Package page writes the HTML report of a set of runs. The report is a single file that needs no network. Begin reading at [Write].
 //
-//	[]report.Run ──► their problems, and a table of all runs, sorted and filtered
-//	             ├─► each run: its lanes (package lanes), its verdicts, how to run it again, its transcript
+//	[]report.Run ──► their problems, and a table of all runs
+//	             ├─► each run: its lanes (package lanes), its transcript, its verdicts, and how to run it again
 //	             └─► the text of each fix
 //
-// A content security policy allows only the page's own style sheet and script, by their hashes. The data of all runs is JSON in one script
-// element, and a run's elements are built when the reader opens it, so a page of fifty runs loads quickly.
+// A content security policy allows only the page's own style sheet and script, by their hashes. The HTML of each run is a JSON string in
+// one script element, and the browser parses it only when the reader opens that run, so a page of many runs loads quickly.
 //
 // The stormwatch command uses this package. Other programs and tests rarely need it.
 package page
@@ -19,9 +19,12 @@ import (
 	"html/template"
 	"io"
 	"slices"
+	"strconv"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 var (
@@ -33,7 +36,9 @@ var (
 	pageJS string
 )
 
-var layout = template.Must(template.New("page").Parse(pageHTML))
+var layout = template.Must(template.New("page").Funcs(template.FuncMap{
+	"facts": facts, "mark": mark, "outcome": rank.OutcomeText, "status": rank.Status, "seconds": format.Seconds,
+}).Parse(pageHTML))
 
 // DefaultMost is how many runs a page shows by default.
 const DefaultMost = 200
@@ -57,59 +62,67 @@ type Options struct {
 	Most int
 }
 
-// Write writes the HTML report of runs. The runs are grouped by what happened in them: first the new failures, worst first, then the known
-// failures, and then the rest. The page begins with the diagnoses and, for a single run, a plain summary. It opens on the run of the first
-// problem, and ends with the text of each fix. The same runs always give the same page. Write returns an error if writing to w fails, or if
-// a run cannot be encoded as JSON.
-func Write(w io.Writer, runs []report.Run, o Options) error {
-	title, about := "Stormwatch", ""
-	if len(runs) == 1 {
-		title, about = lanes.Title(runs[0]), leadingComment(runs[0].Schedule)
+// content is the data of the page's template.
+type content struct {
+	Options
+	Policy, Date, About, Omitted string
+	Style, Data, Script          template.HTML
+	Problems                     []problem
+	Table                        table
+	Fixes                        []fix
+	// IsOneRun means that the page has no table, and always shows its only run.
+	IsOneRun bool
+}
+
+// Write writes the HTML report of runs. The page begins with the problems, the new ones first. A table of the runs follows, grouped by what
+// happened in them, and then the text of each fix. A single run is shown in place of the table. A shrunk copy of a run, which has
+// [report.Run.Inevitable], is shown as a part of that run. The same runs always give the same page. Write returns an error if writing to w
+// fails.
+func Write(w io.Writer, saved []report.Run, o Options) error {
+	runs := foldShrunk(saved)
+	problems := rankProblems(runs)
+	groups := groupByCause(selectRuns(runs, problems, cmp.Or(max(o.Most, 0), DefaultMost)))
+	shown := slices.Concat(groups...)
+	for i, r := range shown {
+		r.ID = strconv.Itoa(i + 1)
 	}
-	o.Title = cmp.Or(o.Title, title)
-	if o.Most <= 0 {
-		o.Most = DefaultMost
+
+	c := content{Options: o, Date: dates(runs), Omitted: omittedNote(runs, len(shown)), IsOneRun: len(runs) == 1}
+	if c.IsOneRun {
+		c.Title = cmp.Or(o.Title, lanes.Title(saved[0]))
+		c.About = leadingComment(runs[0].Schedule)
+		c.Problems = runs[0].problems()
+	} else {
+		c.Title = cmp.Or(o.Title, "Stormwatch")
+		c.Problems = linkedCards(problems, runs)
+		c.Table = tableOf(groups, problems, o.Faults)
 	}
-	problems, groups := problemsOf(withoutShrunk(runs)...), groupByCause(selectRuns(runs, o.Most))
-	if len(problems) > 0 {
-		problems[0].moveRunToTop(groups) // the browser shows the topmost run first
+	if o.Summary == "" {
+		c.Summary = summary(runs, problems)
 	}
-	selected := slices.Concat(groups...)
-	data, err := dataOf(selected, o.Live != "")
-	if err != nil {
-		return fmt.Errorf("write the page of %d runs: %w", len(runs), err)
-	}
-	style, script, connect := lanes.Style+pageCSS, lanes.Script+pageJS, "'none'"
-	if o.Live != "" {
-		connect = "'self'"
-	}
-	causes := table(groups, o.Faults)
-	err = layout.Execute(w, struct {
-		Options                             Options
-		Columns                             map[string]bool
-		Title, Policy, Summary, About, Left string
-		Style, Live, Data, Script           template.HTML
-		Problems                            []problem
-		Fixes                               []fix
-		Legend                              []lanes.Key
-		Filters                             []filter
-		Runs                                int
-		Causes                              []causeGroup
-	}{
-		Options: o, Title: o.Title, Columns: filledColumns(causes),
-		Policy: "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
-			"; style-src " + hash(style) + "; script-src " + hash(script),
-		Problems: problems, Fixes: fixesOf(problems),
-		Summary: cmp.Or(o.Summary, summary(runs)), About: about, Left: omittedNote(runs, selected), Live: o.Live,
-		Style:  template.HTML("<style>" + style + "</style>"),
-		Script: template.HTML("<script>" + script + "</script>"),
-		Data:   template.HTML(`<script type="application/json" id="data">` + data + "</script>"),
-		Legend: lanes.Legend(selected), Filters: filters(selected), Runs: len(selected), Causes: causes,
-	})
-	if err != nil {
+	c.Fixes = fixesOf(c.Problems)
+	if err := c.write(w, shown); err != nil {
 		return fmt.Errorf("write the page of %d runs: %w", len(runs), err)
 	}
 	return nil
+}
+
+// write adds the style sheet, the script and the details of the shown runs, and writes the page.
+func (c content) write(w io.Writer, shown []*run) error {
+	data, err := dataOf(shown, c.Live != "")
+	if err != nil {
+		return err
+	}
+	style, script, connect := lanes.Style+pageCSS, lanes.Script+pageJS, "'none'"
+	if c.Live != "" {
+		connect = "'self'"
+	}
+	c.Policy = "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
+		"; style-src " + hash(style) + "; script-src " + hash(script)
+	c.Style = template.HTML("<style>" + style + "</style>")
+	c.Script = template.HTML("<script>" + script + "</script>")
+	c.Data = template.HTML(`<script type="application/json" id="data">` + data + "</script>")
+	return layout.Execute(w, c)
 }
 
 // hash returns the hash by which a content security policy allows an inline style or script with this content.

@@ -28,8 +28,8 @@ func TestPageShowsRepeats(t *testing.T) {
 	r := sample.HungLeader()
 	r.Seed = 4
 	r.Runs = 3
-	text := render(t, []report.Run{r}, page.Options{})
-	require.Contains(t, text, ">4 (3 runs)<")
+	text := render(t, []report.Run{r, sample.Recovers()}, page.Options{})
+	require.Contains(t, text, ">seed 4 (3 runs)<")
 	require.Contains(t, text, "Seed 4 failed, the last of 3 runs.")
 }
 
@@ -49,14 +49,14 @@ func TestPageEscapesRunData(t *testing.T) {
 func TestTruncatedPagePrefersFailures(t *testing.T) {
 	testutil.SkipIfShort(t)
 	text := render(t, sample.Many(1000), page.Options{Most: 250})
-	require.Contains(t, text, "1000 runs: 200 failed, 800 passed; 1 new problem, 0 known.")
+	require.Contains(t, text, "1000 runs: 800 passed, 200 failed, 0 not judged; 1 new problem, 0 known.")
 	require.Contains(t, text, "This page shows 250 of the 1000 runs: every run that failed or was not judged (200), and 50 of the others.")
-	require.Equal(t, 200, strings.Count(text, `data-verdict="failed"`))
-	require.Equal(t, 50, strings.Count(text, `data-verdict="passed"`))
+	require.Equal(t, 200, strings.Count(text, `<td><span class="verdict failed">`))
+	require.Equal(t, 50, strings.Count(text, `<td><span class="verdict passed">`))
 
 	text = render(t, sample.Many(1000), page.Options{Most: 100})
-	require.Contains(t, text, "This page shows 100 of the 1000 runs: the first of the 200 that failed or were not judged.")
-	require.Equal(t, 100, strings.Count(text, `data-verdict="failed"`))
+	require.Contains(t, text, "This page shows 100 of the 1000 runs: some of the 200 that failed or were not judged,")
+	require.Equal(t, 100, strings.Count(text, `<td><span class="verdict failed">`))
 }
 
 func TestTruncatedPagePrefersRunsWithRecords(t *testing.T) {
@@ -66,13 +66,13 @@ func TestTruncatedPagePrefersRunsWithRecords(t *testing.T) {
 			runs[i].Record = nil
 		}
 	}
-	require.Equal(t, 40, strings.Count(render(t, runs, page.Options{Most: 40}), `"svg":`))
+	require.Equal(t, 40, strings.Count(render(t, runs, page.Options{Most: 40}), "<svg"))
 }
 
 func TestRunsWithoutARecordHaveARow(t *testing.T) {
 	text := render(t, []report.Run{{Scenario: "s", Outcome: "not judged", Cause: "disk full"}}, page.Options{})
 	require.Contains(t, text, "Not judged: disk full.")
-	require.NotContains(t, text, `"svg":`, "nothing happened of which there could be a picture")
+	require.NotContains(t, text, "<svg", "nothing happened of which there could be a picture")
 	require.Contains(t, render(t, nil, page.Options{}), "No runs.")
 }
 
@@ -88,10 +88,10 @@ func TestTableLeavesOutEmptyColumns(t *testing.T) {
 	runs := []report.Run{{Scenario: "a", Manager: "m", Outcome: "passed"}, {Scenario: "b", Outcome: "passed"}}
 	text := render(t, runs, page.Options{})
 	require.Equal(t, 4, strings.Count(text, `<th scope="col"`), "scenario, verdict, manager and seed")
-	require.Equal(t, 2*4, strings.Count(text, "<td data-key"))
+	require.Equal(t, 2*4, strings.Count(text, "<td"))
 	require.Contains(t, text, `colspan="4"`)
 
 	text = render(t, append(runs, sample.HungLeader()), page.Options{})
-	require.Contains(t, text, ">Recovery</button>")
-	require.Contains(t, text, ">Failed</button>")
+	require.Contains(t, text, ">Recovery</th>")
+	require.Contains(t, text, ">Failed</th>")
 }

@@ -3,163 +3,150 @@ package page
 import (
 	"cmp"
 	"fmt"
+	"html/template"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/report/problems"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// problem is one bug of the client, in the form in which the page displays it.
+// problem is the card of one bug of the client.
 type problem struct {
 	rank.Description
-	Name  string `json:"name,omitempty"` // the name of its diagnosis; empty if it has none
-	Seen  string `json:"-"`              // the runs that showed it, if the page has several runs
-	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
-	Again string `json:"-"`              // the command that repeats it, if the page has several runs
-	// Status is one of [rank.Statuses], such as new or known. It is empty if all problems are new and no run was compared with a baseline.
-	Status string `json:"status,omitempty"`
-	// Remedies are workarounds that need no change to the code. They are shown after the fix.
-	Remedies []remedy `json:"remedies,omitempty"`
+	Name   string // the name of its diagnosis; empty if it has none
+	Status string // one of [rank.Statuses], such as new or known
+	// Schedule and Again repeat the problem. Cause is what shrinking found.
+	Schedule, Again, Cause string
 	// Story is the sequence of events that led to a job's failure. The page shows the symptom, then Story, and then Details.
-	Story   []record.StoryLine `json:"story,omitempty"`
-	Details string             `json:"details,omitempty"`
+	Story   []record.StoryLine
+	Details string
+	// HAProxyHelps means that HAProxy is a workaround, except in the runs that Except names.
+	HAProxyHelps bool
+	Except       string
 
-	worst report.Run
+	// The remaining fields are set only on a page of several runs. Number counts the problems from 1. Count says how many runs have the
+	// problem, and Seen names and links them, beginning with the one that the card describes.
+	Number int
+	Count  string
+	Seen   template.HTML
 }
 
-// withoutShrunk drops the runs of shrunk schedules, so that a failure is not counted twice. If none of the remaining runs failed or was not
-// judged, it returns all runs.
-func withoutShrunk(runs []report.Run) []*report.Run {
-	all := pointersTo(runs)
-	originals := slices.DeleteFunc(slices.Clone(all), func(r *report.Run) bool { return r.Inevitable != nil })
-	if !slices.ContainsFunc(originals, func(r *report.Run) bool { return needsAttention(*r) }) {
-		return all
-	}
-	return originals
-}
-
-// pointersTo returns a pointer to each run. With very many runs, the lists of problems would otherwise take hundreds of megabytes.
-func pointersTo(runs []report.Run) []*report.Run {
-	all := make([]*report.Run, len(runs))
-	for i := range runs {
-		all[i] = &runs[i]
-	}
-	return all
-}
-
-// rankProblems groups the failures of runs into problems, with the new ones first. Each manager has its own problems, because the same
-// mistake in two managers needs two fixes, and may be new in only one of them.
-func rankProblems(runs []*report.Run) (all []*rank.Problem[*report.Run]) {
-	byManager := map[string][]*report.Run{}
+// rankProblems groups the failures of runs into problems as the terminal does, with the new ones first. Each manager has its own problems,
+// because the same mistake in two managers needs two fixes, and may be new in only one of them.
+func rankProblems(runs []*run) (all []*rank.Problem[*run]) {
+	byManager := map[string][]*run{}
 	for _, r := range runs {
 		byManager[r.Manager] = append(byManager[r.Manager], r)
 	}
 	for _, manager := range slices.Sorted(maps.Keys(byManager)) {
-		all = append(all, rank.Problems(byManager[manager], func(r *report.Run) []record.Verdict { return failures(*r) })...)
+		all = append(all, rank.Problems(byManager[manager], (*run).failures)...)
+	}
+	for _, p := range all {
+		if p.Worst.Scenario == soakScenario {
+			problems.PreferShrunk(p, (*run).failures)
+		}
+		p.Runs = distinct(append([]*run{p.Worst}, p.Runs...))
 	}
 
-	urgency := func(p *rank.Problem[*report.Run]) int { return slices.Index(rank.Statuses, rank.Status(p.Verdict)) }
-	slices.SortStableFunc(all, func(a, b *rank.Problem[*report.Run]) int { return urgency(a) - urgency(b) })
+	urgency := func(p *rank.Problem[*run]) int { return slices.Index(rank.Statuses, rank.Status(p.Verdict)) }
+	slices.SortStableFunc(all, func(a, b *rank.Problem[*run]) int { return urgency(a) - urgency(b) })
 	return all
 }
 
-// problemsOf returns the problems in the runs, with the new ones first. For a single run it returns none unless they add something to the
-// run's verdicts, such as a diagnosis or a status.
-func problemsOf(runs ...*report.Run) []problem {
-	list := []problem{}
-	all := rankProblems(runs)
-	hasStatuses := slices.ContainsFunc(all, func(p *rank.Problem[*report.Run]) bool { return p.IsKnown() || p.Verdict.Baseline != "" })
-	someDescribed := slices.ContainsFunc(all, func(p *rank.Problem[*report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job })
-	if len(runs) == 1 && !hasStatuses && !someDescribed {
-		return list
+// soakScenario is the scenario of every run of a soak.
+const soakScenario = "schedule"
+
+// distinct removes the repeats from runs, and keeps their order.
+func distinct(runs []*run) []*run {
+	seen := map[*run]bool{}
+	return slices.DeleteFunc(runs, func(r *run) bool {
+		isRepeat := seen[r]
+		seen[r] = true
+		return isRepeat
+	})
+}
+
+// problems returns the cards of a single run. It returns none if they would only repeat the run's verdicts.
+func (r *run) problems() (cards []problem) {
+	addsSomething := r.Job
+	for _, p := range rankProblems([]*run{r}) {
+		card := cardOf(p, func(r *run) string { return r.Scenario })
+		if card.Again == r.Again { // the run's details have that command
+			card.Again = ""
+		}
+		cards = append(cards, card)
+		addsSomething = addsSomething || card.Name+card.Requests+p.Verdict.Baseline != "" || p.IsKnown()
 	}
-	severalManagers := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Manager != runs[0].Manager })
-	differInSeeds := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Seed != runs[0].Seed })
-	severalScenarios := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Scenario != runs[0].Scenario })
-	runName := func(r *report.Run) string {
-		if differInSeeds && !severalScenarios {
+	if !addsSomething {
+		return nil
+	}
+	return cards
+}
+
+// linkedCards returns the cards for the problems of several runs.
+func linkedCards(all []*rank.Problem[*run], runs []*run) (cards []problem) {
+	severalManagers := slices.ContainsFunc(runs, func(r *run) bool { return r.Manager != runs[0].Manager })
+	severalSeeds := slices.ContainsFunc(runs, func(r *run) bool { return r.Seed != runs[0].Seed })
+	severalScenarios := slices.ContainsFunc(runs, func(r *run) bool { return r.Scenario != runs[0].Scenario })
+	name := func(r *run) string {
+		if severalSeeds && !severalScenarios {
 			return fmt.Sprint("seed ", r.Seed)
 		}
 		return r.Scenario
 	}
 
-	for _, p := range all {
-		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the full evidence is shown with the run's verdicts
-		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: *p.Worst}
-		if len(p.Verdict.Story) > 0 {
-			one.Title = "The" + strings.TrimPrefix(one.Title, "the")
-			one.Symptom, one.Details, _ = strings.Cut(p.Verdict.Symptom, "\n")
-			one.Story = p.Verdict.Story
-		}
-		if d, ok := diagnosis.For(p.Verdict); ok {
-			// Use the bare fix. The description from package rank also refers to the explain command, which the reader may not have.
-			one.Fix = d.Fix
-			one.Remedies = remediesOf(p, runName)
-		}
+	for i, p := range all {
+		card := cardOf(p, name)
+		card.Number = i + 1
+		card.Count = format.Plural(len(p.Runs), "run", "runs")
+		card.Seen = links(p.Runs, name)
 		if severalManagers {
-			one.Title = rank.CandidatePrefix(p.Worst.Manager) + one.Title
+			card.Title = rank.CandidatePrefix(p.Worst.Manager) + card.Title
 		}
-		if len(runs) > 1 {
-			one.Seen = rank.Names(append([]*report.Run{p.Worst}, p.Runs...), runName)
-			one.Again = cmp.Or(p.Verdict.Again, p.Worst.Again)
-		}
-		if hasStatuses {
-			one.Status = rank.Status(p.Verdict)
-		}
-		list = append(list, one)
+		cards = append(cards, card)
 	}
-	return list
+	return cards
 }
 
-// remedy is a workaround for a problem that needs no change to the client's code, such as HAProxy.
-type remedy struct {
-	Name   string `json:"name"`
-	Label  string `json:"label"`
-	Fix    string `json:"fix"`
-	Except string `json:"-"` // the runs in which it does not help
-}
-
-func remediesOf(p *rank.Problem[*report.Run], runName func(*report.Run) string) []remedy {
-	except, helps := rank.HAProxyHelps(p)
-	if !helps {
-		return nil
-	}
-	return []remedy{{
-		Name: diagnosis.HAProxy, Label: "Fix without a code change", Fix: "in most cases, put HAProxy in front of etcd",
-		Except: rank.Names(except, runName),
-	}}
-}
-
-// moveRunToTop moves the run that shows a problem, and its group, to the top.
-func (p problem) moveRunToTop(groups [][]report.Run) {
-	for g, runs := range groups {
-		if r := slices.IndexFunc(runs, func(r report.Run) bool { return reflect.DeepEqual(r, p.worst) }); r >= 0 {
-			moveToTop(runs, r)
-			moveToTop(groups, g)
-			return
+// links lists the names of runs like [rank.Names]. Each name links to the first run with that name, if the page has that run.
+func links(runs []*run, name func(*run) string) template.HTML {
+	byName := map[string]string{}
+	return template.HTML(rank.Names(runs, func(r *run) string {
+		html := template.HTMLEscapeString(name(r))
+		link := html
+		if r.ID != "" {
+			link = fmt.Sprintf(`<a href="#run=%s">%s</a>`, r.ID, html)
 		}
-	}
+		byName[html] = cmp.Or(byName[html], link)
+		return byName[html]
+	}))
 }
 
-func moveToTop[T any](list []T, i int) {
-	top := list[i]
-	copy(list[1:], list[:i])
-	list[0] = top
-}
-
-// failures returns the failed verdicts of a failed run.
-func failures(r report.Run) (list []record.Verdict) {
-	for _, v := range r.Verdicts {
-		if r.Outcome == record.Failed && v.Outcome == record.Failed {
-			// Excess is not saved by --record. Clear it, so that a run gives the same page before and after it is saved.
-			v.Excess = 0
-			list = append(list, v)
-		}
+func cardOf(p *rank.Problem[*run], name func(*run) string) problem {
+	v := p.Verdict
+	v.Evidence = rank.Headline(v.Evidence) // the full evidence is shown with the run's verdicts
+	card := problem{
+		Description: rank.Describe(v), Name: v.Diagnosis, Status: rank.Status(v), Schedule: v.Trial, Again: cmp.Or(v.Again, p.Worst.Again),
 	}
-	return list
+	if c, ok := p.Worst.shrunkFor(p.Verdict); ok {
+		card.Schedule = c.parsed.Line()
+		card.Cause = c.Inevitable.Text
+	}
+	if len(v.Story) > 0 {
+		card.Title = "The" + strings.TrimPrefix(card.Title, "the")
+		card.Symptom, card.Details, _ = strings.Cut(v.Symptom, "\n")
+		card.Story = v.Story
+	}
+	if d, ok := diagnosis.For(v); ok {
+		// Use the bare fix. The description from package rank also refers to the explain command, which the reader may not have.
+		card.Fix = d.Fix
+		except, helps := rank.HAProxyHelps(p)
+		card.HAProxyHelps, card.Except = helps, rank.Names(except, name)
+	}
+	return card
 }

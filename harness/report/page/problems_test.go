@@ -36,18 +36,17 @@ func header(t *testing.T, runs ...report.Run) string {
 func TestPageHeaderStartsWithDiagnosis(t *testing.T) {
 	d, _ := diagnosis.Find("stale-watch")
 	above, _, _ := strings.Cut(header(t, diagnosedRun("a", d.Name)), `class="summary"`)
-	require.Contains(t, above, "<h2>"+d.String()+"</h2><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Fix)
+	require.Contains(t, above, "<h2>new: "+d.String()+"</h2></summary><p>"+html.EscapeString(symptom)+"</p><p><strong>Fix:</strong> "+d.Fix)
 }
 
 func TestIndexListsEachProblemOnce(t *testing.T) {
 	leaky := diagnosedRun("b", "stale-watch")
 	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
 	runs := []report.Run{diagnosedRun("a", "stale-watch"), leaky, diagnosedRun("c", "from-a-later-release")}
-	require.Regexp(t, `(?s)<h2>from-a-later-release</h2>[^\n]*Seen in: c</p>[^\n]*</li>\n`+
-		`<li><h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n`+
-		`<li><h2>leaks: a goroutine</h2><p></p>[^\n]*\n</ol>`, header(t, runs...))
-	require.Contains(t, render(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
-	require.Contains(t, header(t, diagnosedRun("a", "stale-watch"), sample.Recovers()), "<h2>[naive] stale-watch: ")
+	require.Regexp(t, `new: from-a-later-release.*Seen in 1 run: c\n`+
+		`new: stale-watch: .*Seen in 2 runs: a, b\n`+
+		`new: leaks: a goroutine.*Seen in 1 run: b\n\n`, regexp.MustCompile(`<[^>]*>`).ReplaceAllString(header(t, runs...), ""))
+	require.Contains(t, header(t, diagnosedRun("a", "stale-watch"), sample.Recovers()), "<h2>new: [naive] stale-watch: ")
 }
 
 func TestSavedRunsGiveTheSameProblems(t *testing.T) {
@@ -60,7 +59,7 @@ func TestSavedRunsGiveTheSameProblems(t *testing.T) {
 	}
 	saved, err := report.Read(strings.NewReader(file.String()))
 	require.NoError(t, err)
-	require.Contains(t, header(t, saved...), "<h2>no-keepalive: ")
+	require.Contains(t, header(t, saved...), "<h2>new: no-keepalive: ")
 	require.Equal(t, header(t, runs...), header(t, saved...))
 }
 
@@ -74,7 +73,7 @@ func TestPageHoldsEachFix(t *testing.T) {
 		require.NotRegexp(t, "`|\n- |<p>[-#]", fixes, "%s has Markdown that is not rendered", d.Name)
 		shown := words(html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(fixes, " ")))
 		require.Contains(t, shown, words(d.Explanation()), d.Name)
-		for _, link := range regexp.MustCompile(`href="#?([^"]*)"`).FindAllStringSubmatch(body, -1) {
+		for _, link := range regexp.MustCompile(`href="#?([^"=]*)"`).FindAllStringSubmatch(body, -1) {
 			require.Contains(t, body, ` id="`+link[1]+`"`, "%s has a dead link", d.Name)
 		}
 	}
@@ -98,12 +97,10 @@ func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
 	require.Regexp(t, `HAProxy.*That does not fix: silent<`, header(t, silent, hung))
 }
 
-// The report lists failover problems such as stale-watch last, even if they occur in more runs. The first run in the table must be one with
-// the problem that is listed first.
-func TestFirstRunShowsFirstProblem(t *testing.T) {
-	runs := []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "stale-watch"), diagnosedRun("c", "watch-gap")}
-	require.Regexp(t, `Problems">\n<li><h2>watch-gap`, header(t, runs...))
-	require.Contains(t, render(t, runs, page.Options{}), `id="run-1" data-scenario="c"`)
+func TestCardDescribesTheWorstRun(t *testing.T) {
+	runs := []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "stale-watch")}
+	runs[1].Verdicts[0].Excess, runs[1].Verdicts[0].Symptom = time.Second, "the worst"
+	require.Regexp(t, `the worst.*>b</a>, <a [^>]*>a</a>`, header(t, runs...))
 }
 
 func TestTableShowsHowLongRunWaited(t *testing.T) {
@@ -121,8 +118,8 @@ func TestKnownProblemsFollowTheNewOne(t *testing.T) {
 	leaky := report.Run{Scenario: "b", Manager: accepted.Manager, Outcome: record.Failed, Again: "run b", Verdicts: []record.Verdict{leak}}
 
 	require.Regexp(t, `(?s)1 new problem, 1 known.*<h2>new: leaks.*>run b<.*<h2>known: stale-watch`, header(t, accepted, leaky))
-	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{}), `data-verdict="known"`)
-	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{Most: 1}), `data-scenario="b"`)
+	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{}), ">✗ known<")
+	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{Most: 1}), `<td><a href="#run=1">b<`)
 }
 
 func TestOneRunWithoutDiagnosisListsNoProblems(t *testing.T) {
@@ -132,7 +129,7 @@ func TestOneRunWithoutDiagnosisListsNoProblems(t *testing.T) {
 func TestPageLabelsSkippedRuns(t *testing.T) {
 	skipped := report.Run{Scenario: "a", Outcome: record.Skipped, Cause: "it owns nothing"}
 	text, _, _ := strings.Cut(render(t, []report.Run{skipped, sample.Recovers()}, page.Options{}), "<script>")
-	for _, want := range []string{"1 passed, 1 skipped.", "<option>skipped<", "– skipped<", " skipped: it owns", "Skipped: it owns"} {
+	for _, want := range []string{"0 not judged, 1 skipped.", "– skipped<", ">skipped: it owns", "Skipped: it owns"} {
 		require.Contains(t, text, want)
 	}
 	require.NotContains(t, text, "not asked")

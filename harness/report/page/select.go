@@ -3,28 +3,32 @@ package page
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// selectRuns returns at most limit runs to show on a page. It prefers new failures, then known failures and unjudged runs, and then runs
-// that have a record.
-func selectRuns(runs []report.Run, limit int) []report.Run {
+// namedRuns is the most runs that the card of a problem names; see [rank.Names].
+const namedRuns = 7
+
+// selectRuns returns at most limit runs to show on a page. It prefers the first runs of each problem, so that even a rare problem links to
+// its runs. The others follow by their priority.
+func selectRuns(runs []*run, problems []*rank.Problem[*run], limit int) []*run {
 	if len(runs) <= limit {
 		return runs
 	}
-	sorted := pointersTo(runs)
-	slices.SortStableFunc(sorted, func(a, b *report.Run) int { return priority(*a) - priority(*b) })
-	selected := make([]report.Run, limit)
-	for i := range selected {
-		selected[i] = *sorted[i]
+	var selected []*run
+	for i := range namedRuns {
+		for _, p := range problems {
+			// A run without a command is one that a Collector has kept only for counting.
+			if i < len(p.Runs) && (i == 0 || p.Runs[i].Again != "") {
+				selected = append(selected, p.Runs[i])
+			}
+		}
 	}
-	return selected
+	sorted := slices.SortedStableFunc(slices.Values(runs), func(a, b *run) int { return a.priority() - b.priority() })
+	return distinct(append(selected, sorted[:limit]...))[:limit]
 }
 
 // The priorities of runs for a page, the highest first.
@@ -36,11 +40,11 @@ const (
 	priorities
 )
 
-func priority(r report.Run) int {
+func (r *run) priority() int {
 	switch {
-	case r.Outcome == record.Failed && !isKnown(r):
+	case r.Outcome == record.Failed && !r.isKnown():
 		return newFailure
-	case needsAttention(r):
+	case needsAttention(r.Outcome):
 		return knownOrUnjudged
 	case r.Record != nil:
 		return withRecord
@@ -56,137 +60,72 @@ type Collector struct {
 	counts [priorities]int
 	// failures has the failed verdicts of the first run with each combination of a manager and problems.
 	failures map[string][]record.Verdict
+	kinds    map[string]failureKind
+}
+
+// failureKind counts the failures that differ only in their details, and has the worst of them.
+type failureKind struct {
+	count int
+	worst record.Verdict
 }
 
 // Add adds a run.
 func (c *Collector) Add(r report.Run) {
-	own := priority(r)
+	if r.Inevitable != nil { // a shrunk copy takes no run's place
+		c.Runs = append(c.Runs, r)
+		return
+	}
+	if c.failures == nil {
+		c.failures, c.kinds = map[string][]record.Verdict{}, map[string]failureKind{}
+	}
+	added := &run{Run: &r}
+	own := added.priority()
 	ahead := 0
 	for _, n := range c.counts[:own+1] {
 		ahead += n
 	}
 	c.counts[own]++
 
-	failed := failures(r)
+	failed := added.failures()
 	problems := r.Manager + "\n" + rank.Signature(failed)
-	first, isSeen := c.failures[problems]
-	if !isSeen {
-		if c.failures == nil {
-			c.failures = map[string][]record.Verdict{}
-		}
+	if _, isSeen := c.failures[problems]; !isSeen {
 		c.failures[problems] = failed
 	}
-
-	switch {
-	case ahead < DefaultMost:
-	case !isSeen: // the list of problems may quote this run
-		r.Record, r.Trials = nil, nil
-	default:
+	if mayBeNamed := c.countFailures(r.Manager, failed); ahead >= DefaultMost && !mayBeNamed {
 		r = report.Run{
-			Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Seed: r.Seed, Outcome: r.Outcome, Inevitable: r.Inevitable,
-			Verdicts: first,
+			Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Seed: r.Seed, Outcome: r.Outcome, Started: r.Started,
+			Verdicts: c.failures[problems],
 		}
 	}
 	c.Runs = append(c.Runs, r)
 }
 
-// needsAttention reports whether a run failed or could not be judged.
-func needsAttention(r report.Run) bool {
-	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
-}
-
-func isKnown(r report.Run) bool { return r.Outcome == record.Failed && rank.IsKnown(r.Verdicts) }
-
-// outcomeText returns a run's outcome, or the status of its failures if none is new.
-func outcomeText(r report.Run) string {
-	if isKnown(r) {
-		return rank.RunStatus(r.Verdicts)
-	}
-	return rank.OutcomeText(r.Outcome)
-}
-
-// groupByCause groups runs by what happened in them, the worst first.
-func groupByCause(runs []report.Run) [][]report.Run {
-	return rank.ByCause(runs, func(r report.Run) rank.Run { return rank.Run{Outcome: r.Outcome, Cause: r.Cause, Verdicts: r.Verdicts} })
-}
-
-// summary returns the line below the page's heading. It counts the runs by outcome or, for a single run, describes what happened.
-func summary(runs []report.Run) string {
-	if len(runs) == 1 {
-		if runs[0].Job && runs[0].Outcome == record.Failed {
-			return "" // the list of problems already describes a job's failure
+// countFailures counts the failures of a run. It reports whether a problem's card may name the run, because one of the failures is among
+// the first of its kind, or the worst so far.
+func (c *Collector) countFailures(manager string, failed []record.Verdict) (mayBeNamed bool) {
+	for _, v := range failed {
+		key := manager + "\n" + rank.Signature([]record.Verdict{v})
+		kind := c.kinds[key]
+		kind.count++
+		isWorst := v.LastedMs > kind.worst.LastedMs || v.LastedMs == kind.worst.LastedMs && v.Excess > kind.worst.Excess
+		if isWorst {
+			kind.worst = v
 		}
-		return lanes.Sentence(runs[0])
+		c.kinds[key] = kind
+		mayBeNamed = mayBeNamed || isWorst || kind.count <= namedRuns
 	}
-	var parts []string
-	counts := map[record.Outcome]int{}
-	for _, r := range runs {
-		counts[r.Outcome]++
-	}
-	for _, o := range outcomes {
-		if n := counts[o.outcome]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, rank.OutcomeText(o.outcome)))
-		}
-	}
-	if len(parts) == 0 {
-		return "No runs."
-	}
-	problems := rank.Count(rankProblems(withoutShrunk(runs)))
-	return fmt.Sprintf("%s: %s%s.", format.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "), problems)
-}
-
-// leadingComment returns the leading comment of a schedule.
-func leadingComment(schedule string) (text string) {
-	for line := range strings.Lines(schedule) {
-		if !strings.HasPrefix(line, "#") {
-			break
-		}
-		text += strings.TrimPrefix(line, "#")
-	}
-	return strings.Join(strings.Fields(text), " ")
+	return mayBeNamed
 }
 
 // omittedNote says which runs the page leaves out; it is empty if it leaves out none.
-func omittedNote(runs, selected []report.Run) string {
-	if len(runs) == len(selected) {
+func omittedNote(runs []*run, shown int) string {
+	if len(runs) == shown {
 		return ""
 	}
-	all := 0
-	for _, r := range runs {
-		if needsAttention(r) {
-			all++
-		}
+	notable := len(slices.DeleteFunc(slices.Clone(runs), func(r *run) bool { return !needsAttention(r.Outcome) }))
+	text := fmt.Sprintf("This page shows %d of the %d runs: ", shown, len(runs))
+	if notable > shown {
+		return text + fmt.Sprintf("some of the %d that failed or were not judged, beginning with the first runs of each problem.", notable)
 	}
-	if all > len(selected) {
-		return fmt.Sprintf("This page shows %d of the %d runs: the first of the %d that failed or were not judged.", len(selected),
-			len(runs),
-			all)
-	}
-	return fmt.Sprintf("This page shows %d of the %d runs: every run that failed or was not judged (%d), and %d of the others.",
-		len(selected), len(runs), all, len(selected)-all)
-}
-
-// filter is a control above the table of runs, with the values that the reader can filter by.
-type filter struct {
-	Name, Label string
-	Values      []string
-}
-
-func filters(runs []report.Run) []filter {
-	list := []filter{
-		{Name: "scenario", Label: "Scenario"},
-		{Name: "manager", Label: "Manager"},
-		{Name: "engine", Label: "Engine"},
-		{Name: "verdict", Label: "Verdict"},
-	}
-	for _, r := range runs {
-		for i, value := range []string{r.Scenario, r.Manager, r.Engine, outcomeText(r)} {
-			list[i].Values = append(list[i].Values, value)
-		}
-	}
-	for i := range list {
-		slices.Sort(list[i].Values)
-		list[i].Values = slices.Compact(list[i].Values)
-	}
-	return list
+	return text + fmt.Sprintf("every run that failed or was not judged (%d), and %d of the others.", notable, shown-notable)
 }

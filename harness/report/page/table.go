@@ -6,86 +6,97 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
+// table is the table of runs. Each row begins with the run's name and its verdict, and Columns are the further columns.
+type table struct {
+	Columns []column
+	Groups  []causeGroup
+}
+
 // causeGroup is a section of the table for runs with the same cause. Happened is its heading.
 type causeGroup struct {
-	Count, Happened string
-	Rows            []row
+	Happened string
+	Rows     []row
 }
 
-// row is a run's row in the table.
+// row is a run's row in the table. Problems has the numbers of its problems, separated by spaces.
 type row struct {
-	ID, Scenario, Manager, Engine, Workload string
-	Faults                                  string
-	Seed                                    uint64
-	Runs                                    int
-	Verdict, Class, Mark, Failed            string
-	Recovery, Bound                         string
-	RecoveryKey, BoundKey                   float64
+	*run
+	Name, Problems string
 }
 
-// outcomes lists the outcomes of runs, the most important first, each with the symbol that marks it in the table.
-var outcomes = []struct {
-	outcome record.Outcome
-	mark    string
-}{{record.Failed, "✗"}, {record.NotJudged, "?"}, {record.Passed, "✓"}, {record.Skipped, "–"}}
+// column is a column of the table. A narrow window hides it if it IsMinor.
+type column struct {
+	Name    string
+	IsMinor bool
+	Text    func(*run) string
+}
 
-// table makes the rows of runs that are grouped by their causes. faults is [Options.Faults].
-func table(groups [][]report.Run, faults func(report.Run) string) []causeGroup {
-	list := make([]causeGroup, len(groups))
-	n := 0
-	for i, runs := range groups {
-		list[i].Count, list[i].Happened = format.Plural(len(runs), "run", "runs"), heading(runs[0])
+var columns = []column{
+	{"Seed", false, seedText},
+	{"Date", false, (*run).Date},
+	{"Manager", false, func(r *run) string { return r.Manager }},
+	{"Engine", true, func(r *run) string { return r.Engine }},
+	{"Workload", true, func(r *run) string { return r.Workload }},
+	{"Recovery", false, func(r *run) string { return format.Recovery(r.Recovery, r.Waited, r.Bound) }},
+	{"Bound", true, func(r *run) string { return format.Recovery(r.Bound, 0, r.Bound) }},
+	{"Failed", true, func(r *run) string { return strings.Join(rank.AppendChecks(nil, r.failures()), ", ") }},
+}
+
+func seedText(r *run) string {
+	if r.Runs > 1 {
+		return fmt.Sprintf("seed %d (%d runs)", r.Seed, r.Runs)
+	}
+	return fmt.Sprint("seed ", r.Seed)
+}
+
+// tableOf makes the table of runs that are grouped by their causes. faults is [Options.Faults].
+func tableOf(groups [][]*run, problems []*rank.Problem[*run], faults func(report.Run) string) (t table) {
+	for _, runs := range groups {
+		group := causeGroup{Happened: heading(runs[0])}
 		for _, r := range runs {
-			one := row{
-				ID: id(n), Scenario: r.Scenario, Manager: r.Manager, Engine: r.Engine, Workload: r.Workload, Seed: r.Seed,
-				Verdict: outcomeText(r), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
-				Failed: strings.Join(failedChecks(r), ", "), Runs: r.Runs,
+			one := row{run: r, Name: r.Scenario}
+			if faults != nil {
+				one.Name = faults(*r.Run)
 			}
-			for _, o := range outcomes {
-				if o.outcome == r.Outcome {
-					one.Mark = o.mark
+			for i, p := range problems {
+				if slices.Contains(p.Runs, r) {
+					one.Problems += fmt.Sprint(i+1, " ")
 				}
 			}
-			if isKnown(r) {
-				one.Class = "known"
-			}
-			if r.Inevitable != nil {
-				one.Failed += " (shrunk)"
-			}
-			if faults != nil {
-				one.Faults = faults(r)
-			}
-			one.setRecovery(r)
-			list[i].Rows = append(list[i].Rows, one)
-			n++
+			group.Rows = append(group.Rows, one)
 		}
+		t.Groups = append(t.Groups, group)
 	}
-	return list
+	t.Columns = usefulColumns(slices.Concat(groups...))
+	return t
 }
 
-// filledColumns returns the set of the columns that the table shows. It leaves out those that are empty in every row.
-func filledColumns(groups []causeGroup) map[string]bool {
-	filled := map[string]bool{"Scenario": true, "Verdict": true, "Seed": true}
-	for _, g := range groups {
-		for _, r := range g.Rows {
-			cells := []string{r.Manager, r.Engine, r.Workload, r.Recovery, r.Bound, r.Failed}
-			for i, column := range []string{"Manager", "Engine", "Workload", "Recovery", "Bound", "Failed"} {
-				if cells[i] != "" {
-					filled[column] = true
-				}
-			}
+// usefulColumns leaves out the columns that are empty in every row, and a date that the page's header already has. Any other column with
+// the same text in every row is minor.
+func usefulColumns(runs []*run) (useful []column) {
+	for _, c := range columns {
+		varies := slices.ContainsFunc(runs, func(r *run) bool { return c.Text(r) != c.Text(runs[0]) })
+		isFilled := slices.ContainsFunc(runs, func(r *run) bool { return strings.Trim(c.Text(r), "-") != "" })
+		if varies || isFilled && c.Name != "Date" {
+			c.IsMinor = c.IsMinor || !varies
+			useful = append(useful, c)
 		}
 	}
-	return filled
+	return useful
 }
+
+// Width returns the number of all columns.
+func (t table) Width() int { return 2 + len(t.Columns) }
+
+// Cell returns the text of a column in this row.
+func (rw row) Cell(c column) string { return c.Text(rw.run) }
 
 // heading returns the heading for a group of runs with the same cause, given its first run.
-func heading(r report.Run) string {
+func heading(r *run) string {
 	i := rank.FirstFailure(r.Verdicts)
 	if i < 0 {
 		return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
@@ -101,28 +112,3 @@ func heading(r report.Run) string {
 	}
 	return text
 }
-
-// setRecovery fills in a row's longest recovery and its bound, with their sort keys. A run without a measured recovery sorts before all
-// others. A run that never recovered sorts last, and shows how long the harness waited, as in ">30s".
-func (rw *row) setRecovery(r report.Run) {
-	if rw.RecoveryKey, rw.BoundKey = -1, -1; r.Bound <= 0 {
-		return
-	}
-	rw.Bound, rw.BoundKey = format.Seconds(r.Bound), r.Bound
-	if rw.Recovery, rw.RecoveryKey = format.Seconds(r.Recovery), r.Recovery; r.Recovery < 0 {
-		rw.Recovery, rw.RecoveryKey = ">"+format.Seconds(max(r.Waited, r.Bound)), 1e15
-	}
-}
-
-// failedChecks are the names of the checks that failed, each once.
-func failedChecks(r report.Run) (list []string) {
-	for _, v := range r.Verdicts {
-		if v.Outcome == record.Failed && !slices.Contains(list, rank.CheckName(v)) {
-			list = append(list, rank.CheckName(v))
-		}
-	}
-	return list
-}
-
-// id returns the HTML id of the run with index i.
-func id(i int) string { return fmt.Sprintf("run-%d", i+1) }

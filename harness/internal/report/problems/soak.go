@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -17,14 +18,14 @@ import (
 func OfSoak(results []*harness.Result) []*Problem {
 	all := All(results)
 	for _, p := range all {
-		preferShrunk(p)
+		PreferShrunk(p, failures)
 	}
 	return all
 }
 
-// preferShrunk makes the first shrunk failure of p its example, if there is one. In a soak, only a failure with a file has its own command
+// PreferShrunk makes the first shrunk failure of p its example, if there is one. In a soak, only a failure with a file has its own command
 // to repeat it (Again). The file of an old failure counts too, although it is not shrunk.
-func preferShrunk(p *Problem) {
+func PreferShrunk[T any](p *rank.Problem[T], failures func(T) []record.Verdict) {
 	for _, r := range p.Runs {
 		for _, v := range failures(r) {
 			isSame := v.Check == p.Verdict.Check && rank.Name(v) == rank.Name(p.Verdict)

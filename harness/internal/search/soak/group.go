@@ -92,12 +92,19 @@ func (f failure) command(file string) string {
 		return ""
 	}
 	path := filepath.Join(f.dir, file)
-	info, err := os.Stat(path)
-	match := scheduleArgument.FindStringSubmatch(f.again)
-	if err != nil || info.IsDir() || match == nil {
+	if info, err := os.Stat(path); err != nil || info.IsDir() {
 		return ""
 	}
-	return match[1] + shell.Quote(path) + strings.TrimPrefix(f.again, match[0])
+	return withSchedule(f.again, path)
+}
+
+// withSchedule returns a run's command with another argument in place of its schedule, or "" if the command has no schedule.
+func withSchedule(command, argument string) string {
+	match := scheduleArgument.FindStringSubmatch(command)
+	if match == nil {
+		return ""
+	}
+	return match[1] + shell.Quote(argument) + strings.TrimPrefix(command, match[0])
 }
 
 // groups returns the failure groups, largest first. Failures that were not shrunk form one group per check. If another failure of that

@@ -55,6 +55,9 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 			notes = append(notes,
 				fmt.Sprintf("ignoring an incomplete last line in %s: the soak is still running, or was killed", dir))
 		}
+		if saved.Started.After(speed.started) {
+			speed.started = saved.Started
+		}
 		speed.Elapsed = max(speed.Elapsed, elapsed)
 		if elapsed > 0 {
 			speed.PerSecond += float64(len(t.digests)-before) / (elapsed / 1000)
@@ -64,6 +67,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
 	s.isOfProgram = all[0].Program != ""
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
+	s.Speed.started = speed.started
 	s.MissingShards = missingShards(all, present)
 	s.Unfinished = unfinished
 	s.CutOff = cutOff

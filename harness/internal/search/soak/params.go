@@ -55,6 +55,8 @@ type savedParams struct {
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Runs is how many seeds had a result when the soak last started or completed. Earlier releases did not save it.
 	Runs int `json:"runs,omitempty"`
+	// Started is when the soak first started. Earlier releases did not save it.
+	Started time.Time `json:"started,omitzero"`
 }
 
 // expectedRuns returns how many runs the results file must have, unless the soak is unfinished or the file has been cut off.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
@@ -51,7 +52,7 @@ func prepareDir(dir string, p Params, resume bool, outputs []string) (isNew bool
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return false, fmt.Errorf("create the results directory: %w; choose another with --out", err)
 	}
-	return true, savedParams{Params: p, Unfinished: true}.save(dir)
+	return true, savedParams{Params: p, Unfinished: true, Started: time.Now().UTC().Truncate(time.Second)}.save(dir)
 }
 
 // openResults opens and locks the results file in a soak's directory, creating the file if needed. It then saves the parameters that may

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"cmp"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -9,6 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // Results returns the runs in seed order, with their failed verdicts but without records. After [Summary.Compare], the known failures are
@@ -104,8 +107,9 @@ func (c failureCase) verdict() record.Verdict {
 	return v
 }
 
-// PageRuns returns the runs for a soak's HTML report, which covers every run in the summary. saved holds the runs that this process
-// executed, including shrunk schedules. They have records for the timelines, so they are preferred to the summary's bare results.
+// PageRuns returns the runs for a soak's HTML report, which covers every run in the summary. Each is followed by its shrunk copies. saved
+// holds the runs and copies that this process executed. They have records for the timelines, so they are preferred to the summary's bare
+// results. No command needs the soak's directory, because the reader of the report may not have it.
 func (s *Summary) PageRuns(saved []report.Run) (runs []report.Run) {
 	bySeed := map[uint64][]report.Run{}
 	for _, run := range saved {
@@ -113,25 +117,52 @@ func (s *Summary) PageRuns(saved []report.Run) (runs []report.Run) {
 			bySeed[run.Seed] = append(bySeed[run.Seed], run)
 		}
 	}
+	for _, c := range s.cases {
+		shrunk, ok := c.shrunkCopy()
+		if ok && !slices.ContainsFunc(bySeed[c.seed], func(run report.Run) bool { return run.Schedule == shrunk.Schedule }) {
+			bySeed[c.seed] = append(bySeed[c.seed], shrunk)
+		}
+	}
 
 	for _, r := range s.Results() {
 		ofSeed := bySeed[r.Seed]
 		if !slices.ContainsFunc(ofSeed, func(run report.Run) bool { return run.Inevitable == nil }) {
-			runs = append(runs, report.NewRun(r, ""))
+			ofSeed = slices.Insert(ofSeed, 0, report.NewRun(r, ""))
 		}
 		for _, run := range ofSeed {
-			run.Scenario = r.Scenario
-			run.Verdicts = markedLike(run.Verdicts, r.Verdicts)
+			run.Scenario, run.Manager, run.Engine, run.Seed = r.Scenario, r.Manager, r.Engine, r.Seed
+			run.Started = cmp.Or(s.Speed.started, run.Started)
+			// A bare run without a file shares its verdicts with other runs, which saves memory.
+			if run.Record != nil || slices.ContainsFunc(run.Verdicts, func(v record.Verdict) bool { return v.Again != "" }) {
+				run.Verdicts = markedLike(run.Verdicts, r)
+			}
 			runs = append(runs, run)
 		}
 	}
 	return runs
 }
 
+// shrunkCopy reads the failure's shrunk schedule from the soak's directory, and returns it as a run without a record.
+func (c failureCase) shrunkCopy() (_ report.Run, ok bool) {
+	if c.group.File == "" || !c.isShrunk() {
+		return report.Run{}, false
+	}
+	content, _ := text.ReadFile(filepath.Join(c.dir, c.group.File)) // a missing file is an empty schedule
+	shrunk, err := schedule.Parse(content)
+	if err != nil || content == "" {
+		return report.Run{}, false
+	}
+	return report.Run{
+		Outcome: record.Failed, Verdicts: []record.Verdict{c.verdict()}, Schedule: content,
+		Again: withSchedule(c.group.Again, shrunk.Line()), Inevitable: &report.Inevitable{Text: c.group.Cause},
+	}, true
+}
+
 // markedLike returns the verdicts of a saved run, with each failure marked as known or compared with the baseline like its counterpart in
-// failures, which come from the soak's summary. It drops a failure without a counterpart, which occurred only during shrinking and appears
+// r, which comes from the soak's summary. It drops a failure without a counterpart, which occurred only during shrinking and appears
 // in no other output.
-func markedLike(verdicts, failures []record.Verdict) (marked []record.Verdict) {
+func markedLike(verdicts []record.Verdict, r *harness.Result) (marked []record.Verdict) {
+	failures := r.Verdicts
 	for _, v := range verdicts {
 		i := slices.IndexFunc(failures, func(f record.Verdict) bool { return f.Check == v.Check && rank.Name(f) == rank.Name(v) })
 		switch {
@@ -139,12 +170,14 @@ func markedLike(verdicts, failures []record.Verdict) (marked []record.Verdict) {
 			marked = append(marked, v)
 		case i >= 0:
 			v.Known = failures[i].Known
-			v.Again = failures[i].Again
 			v.Baseline = failures[i].Baseline
 			v.BaselineNote = failures[i].BaselineNote
-			// The soak's directory does not store remedies. If only some runs had them, the report would claim that they do not help in the
-			// others.
-			v.Remedies = nil
+			if v.Again = ""; failures[i].Again != "" {
+				v.Again = r.Again // in place of the command that needs the failure's file
+			}
+			// The soak's directory does not store these fields. If only some runs had them, the report would claim that the remedies do not
+			// help in the others, and would choose other examples than the summary does.
+			v.Remedies, v.Excess, v.Ending, v.LastedMs = nil, 0, "", 0
 			marked = append(marked, v)
 		}
 	}

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"slices"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 )
@@ -68,7 +69,7 @@ type Outcomes struct {
 	Skipped   int `json:"not_asked"`
 }
 
-// Speed is how fast the runs were made.
+// Speed is when and how fast the runs were made.
 type Speed struct {
 	// Elapsed is the running time of the slowest shard. Busy is the sum of all run times.
 	Elapsed float64 `json:"elapsed_ms"`
@@ -76,6 +77,8 @@ type Speed struct {
 	// PerSecond is the number of runs per second across all shards. PerWorker is the rate of a single worker.
 	PerSecond float64 `json:"per_second"`
 	PerWorker float64 `json:"per_worker_second"`
+
+	started time.Time // when the last shard started, or zero for a soak of an earlier release
 }
 
 // Group is the failures with the same check and the same kind of cause.
