@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -30,7 +31,7 @@ func Fit(rows [][]string, least []int, total int) (lines []string) {
 		var line strings.Builder
 		for i, cell := range row {
 			if widths[i] > 0 {
-				cell = cutMiddle(cell, widths[i])
+				cell = fitCell(cell, widths[i])
 				line.WriteString(cell + strings.Repeat(" ", widths[i]-Width(cell)+gap))
 			}
 		}
@@ -50,13 +51,30 @@ func Width(text string) (columns int) {
 	return columns
 }
 
-// cutMiddle replaces the middle of a text with an ellipsis if the text is wider than columns. It keeps the end, because that has the number
-// of a source line, and the part in which keys differ.
-func cutMiddle(text string, columns int) string {
+// fitCell shortens a text to a width. If its longest word, such as a key, is long enough, only that word loses its middle. Otherwise the
+// text loses its end.
+func fitCell(text string, columns int) string {
+	const leastWord = 10
+	excess := Width(text) - columns
+	if excess <= 0 {
+		return text
+	}
+	word := slices.MaxFunc(strings.Split(text, " "), func(a, b string) int { return cmp.Compare(Width(a), Width(b)) })
+	if left := Width(word) - excess; left >= leastWord {
+		return strings.Replace(text, word, cut(word, left, true), 1)
+	}
+	return cut(text, columns, false)
+}
+
+// cut replaces the middle or the end of a text with an ellipsis, so that it takes at most columns.
+func cut(text string, columns int, keepsEnd bool) string {
 	for runes := []rune(text); Width(text) > columns; {
-		middle := len(runes) / 2
-		runes = slices.Delete(runes, middle, middle+1)
-		text = string(runes[:(len(runes)+1)/2]) + "…" + string(runes[(len(runes)+1)/2:])
+		at := len(runes) - 1
+		if keepsEnd {
+			at = len(runes) / 2
+		}
+		runes = slices.Delete(runes, at, at+1)
+		text = string(runes[:at]) + "…" + string(runes[at:])
 	}
 	return text
 }

@@ -58,9 +58,15 @@ func (c caller) newStreamHistory(ctx context.Context, method string) *streamHist
 	}
 	h := &streamHistory{ctx: ctx, caller: c, method: method, member: c.member(nil)}
 	if c.conn == nil {
-		h.opening = c.begin(delivery.Request{Method: path.Base(method) + " waits for a connection", Site: c.site()})
+		h.opening = h.begin(delivery.Request{Method: path.Base(method) + " waits for a connection", Site: c.site()})
 	}
 	return h
+}
+
+// begin records that a request is sent on the stream.
+func (h *streamHistory) begin(entry delivery.Request) *delivery.Request {
+	entry.Stream = h.method
+	return h.caller.begin(entry)
 }
 
 // onOpen records that the stream is open, or could not be opened.
@@ -72,7 +78,7 @@ func (h *streamHistory) onOpen(err error) {
 	case h.caller.conn == nil:
 		h.caller.fail(h.opening, "", err)
 	default:
-		h.caller.fail(h.caller.begin(delivery.Request{Method: path.Base(h.method)}), h.member, err)
+		h.caller.fail(h.begin(delivery.Request{Method: path.Base(h.method)}), h.member, err)
 	}
 }
 
@@ -147,7 +153,7 @@ func (h *streamHistory) onSend(message any) {
 	if h.member != "" {
 		sent.entry.Members = []string{h.member}
 	}
-	if sent.pending = h.caller.begin(sent.entry); sent.pending != nil {
+	if sent.pending = h.begin(sent.entry); sent.pending != nil {
 		h.waiting = append(h.waiting, sent)
 	}
 }
@@ -222,7 +228,7 @@ func (h *streamHistory) endWatch(id int64, why error) {
 		return
 	}
 	watch.entry.Method, watch.entry.OpensWatch, watch.entry.EndsWatch = "Watch ends", false, true
-	if pending := h.caller.begin(watch.entry); why != nil {
+	if pending := h.begin(watch.entry); why != nil {
 		h.caller.fail(pending, h.member, why)
 	} else {
 		h.caller.end(pending, delivery.Outcome{Member: h.member, Result: "closed", IsRoutine: h.caller.isStopping()})
@@ -247,7 +253,7 @@ func (h *streamHistory) onEnd(member string, err error) {
 		if slices.ContainsFunc(h.served, func(r streamRequest) bool { return r.entry.Site != site }) {
 			site = ""
 		}
-		h.caller.fail(h.caller.begin(h.aboutServed(path.Base(h.method)+" stream breaks", site)), member, err)
+		h.caller.fail(h.begin(h.aboutServed(path.Base(h.method)+" stream breaks", site)), member, err)
 		h.served = nil
 	}
 	for len(h.served) > 0 {

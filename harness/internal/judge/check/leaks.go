@@ -45,6 +45,7 @@ func (o Leaks) judge(m *manager) []record.Verdict {
 			items = append(items, v.text)
 		}
 		v := failed(o, alike[0].rule, "", at, "%s", strings.Join(items, "\n"))
+		v.Topic = alike[0].topic
 		if v.Rule == rule.KeyLeft && !m.usedLeasedKeys() {
 			v.Trigger = rule.UnleasedKey
 		}

@@ -53,7 +53,8 @@ func (t *tenure) checkWatchGrowth(key string) []violation {
 		open := func(from, to time.Duration) int { return t.maxOpen(key, span{From: from, To: to}) }
 		a, b, c := open(calm.From, second), open(second, last), open(last, calm.To)
 		if a < b && b < c {
-			return []violation{{rule: rule.GrowingWatches, cluster: t.cluster, at: calm.To, text: fmt.Sprintf(
+			topic := record.Topic{Key: key, Cluster: t.cluster}
+			return []violation{{rule: rule.GrowingWatches, cluster: t.cluster, at: calm.To, topic: topic, text: fmt.Sprintf(
 				"more and more watches of %s were open while nothing was wrong: up to %d from %s on, %d from %s on, and %d from %s to %s",
 				format.Value(key), a, record.Stamp(calm.From), b, record.Stamp(second), c, record.Stamp(last), record.Stamp(calm.To))}}
 		}
@@ -147,9 +148,10 @@ func (t *tenure) checkExtraWatches(key string, most int, s span) []violation {
 		if len(where) > listed {
 			where = append(where[:listed], "…")
 		}
-		return []violation{{rule: rule.ExtraWatches, cluster: t.cluster, at: at, excess: left.To - left.From, text: fmt.Sprintf(
-			"%s of %s were open at once from %s to %s, although %d would do: %s", open,
-			format.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))}}
+		text := fmt.Sprintf("%s of %s were open at once from %s to %s, although %d would do: %s", open,
+			format.Value(key), record.Stamp(left.From), record.Stamp(left.To), most, strings.Join(where, ", "))
+		topic := record.Topic{Key: key, Cluster: t.cluster}
+		return []violation{{rule: rule.ExtraWatches, cluster: t.cluster, at: at, excess: left.To - left.From, topic: topic, text: text}}
 	}
 	return nil
 }

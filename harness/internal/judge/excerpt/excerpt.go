@@ -29,6 +29,7 @@ type history struct {
 
 // Of returns the requests that explain a failed verdict, or nil if none do. r is the record of the first manager.
 func Of(r *record.Record, v record.Verdict) *record.RequestTable {
+	v.Cluster = cmp.Or(v.Cluster, v.Topic.Cluster)
 	if isOfTrial(r, v) {
 		v.Topic = trialTopic(r.Trial)
 		v.Cluster = cmp.Or(v.Cluster, r.Clusters[0].Name)
@@ -52,10 +53,13 @@ func Of(r *record.Record, v record.Verdict) *record.RequestTable {
 
 	var table record.RequestTable
 	var shown []delivery.Request
-	if v.Rule == rule.TooManyRequests || v.Rule == rule.TooManyWatches || v.Rule == rule.RefusedRequest {
+	switch v.Rule {
+	case rule.TooManyRequests, rule.TooManyWatches, rule.RefusedRequest:
 		h.until += h.Bounds().Window()
-		shown = h.flood()
-	} else {
+		shown = h.withCause(h.flood())
+	case rule.ExtraWatches, rule.GrowingWatches:
+		shown = h.milestones(slices.DeleteFunc(h.related(), func(q delivery.Request) bool { return !q.OpensWatch && !q.EndsWatch }))
+	default:
 		related := h.related()
 		shown = h.milestones(related)
 		table.Note = h.silenceAfter(related)
@@ -185,6 +189,21 @@ func (h history) flood() (shown []delivery.Request) {
 		}
 	}
 	return shown
+}
+
+// withCause adds the request that may have set off a flood: the last one about the same keys that failed just before the flood began.
+func (h history) withCause(flood []delivery.Request) []delivery.Request {
+	if len(flood) == 0 || len(flood) == maxRows {
+		return flood
+	}
+	first := flood[0]
+	for _, q := range slices.Backward(h.log.Requests) {
+		isJustBefore := q.Done <= first.At && first.At-q.Done <= retryPause
+		if q.Failed && isJustBefore && slices.ContainsFunc(first.Keys, q.Touches) && !isSameOutcome(q, first) {
+			return append([]delivery.Request{q}, flood...)
+		}
+	}
+	return flood
 }
 
 // silenceAfter returns a note if the manager sent no related request for the rest of the failure. It returns "" unless that is certain.

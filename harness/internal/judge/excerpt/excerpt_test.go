@@ -28,6 +28,8 @@ func (q entry) lease(id int64) entry    { q.Leases = []int64{id}; return q }
 func (q entry) writing() entry          { q.Writes = true; return q }
 func (q entry) watching() entry         { q.OpensWatch = true; return q }
 
+func (q entry) on(stream string) entry { q.Stream = stream; return q }
+
 func (q entry) failing(why string) entry {
 	q.Failed, q.First, q.Result = true, why, why
 	return q
@@ -125,8 +127,9 @@ func TestRowsExplainTheFailure(t *testing.T) {
 			sent(2*s, 2, "Put").key("/a/***").writing(),
 		}, []string{"2 Put"}},
 		"a stream that waits for a connection counts if it follows a related failure": {stale, []entry{
-			sent(11*s, 1, "Stream breaks").prefix("/a/").failing("connection failed"),
-			sent(11*s, 2, "Stream waits").failing("canceled"),
+			sent(11*s, 1, "Stream breaks").on("watch").prefix("/a/").failing("connection failed"),
+			sent(11*s, 2, "Stream waits").on("watch").failing("canceled"),
+			sent(11*s, 3, "Other stream waits").on("lease").failing("canceled"),
 		}, []string{"11 Stream breaks", "11 Stream waits"}},
 		"a lock gets its queue and its lease, but not another lock": {lostLock, []entry{
 			sent(1*s, 1, "Txn").key("/lock/7").lease(7).writing(),
@@ -141,7 +144,18 @@ func TestRowsExplainTheFailure(t *testing.T) {
 			sent(20*s, 3, "Flood").key("/b").repeated(3000, 23*s),
 			sent(20*s, 4, "Watch").key("/b").watching().repeated(3000, 23*s),
 		}, []string{"20 Flood"}},
-		"a leak gets no rows": {failure(rule.Leaks, rule.GoroutineLeft, record.Topic{}), []entry{
+		"a flood is shown with the error that set it off": {failure(rule.Gentleness, rule.TooManyRequests, record.Topic{}), []entry{
+			sent(9*s, 1, "Earlier").key("/b").failing("timed out"),
+			sent(19*s, 2, "Watch ends").key("/b").failing("compacted"),
+			sent(19*s, 3, "Unrelated").key("/a").failing("timed out"),
+			sent(19*s, 4, "Flood").key("/b").repeated(3000, 23*s),
+		}, []string{"19 Watch ends", "19 Flood"}},
+		"watches that pile up are shown without the reads": {failure(rule.Leaks, rule.GrowingWatches, record.Topic{Key: "/a/"}), []entry{
+			sent(1*s, 1, "Range").prefix("/a/").repeated(40, 19*s),
+			sent(1*s, 2, "Watch").prefix("/a/").watching().repeated(40, 19*s),
+			sent(2*s, 3, "Watch").key("/b").watching(),
+		}, []string{"1 Watch"}},
+		"a leaked goroutine gets no rows": {failure(rule.Leaks, rule.GoroutineLeft, record.Topic{}), []entry{
 			sent(11*s, 1, "Range").prefix("/a/").failing("timed out"),
 		}, nil},
 		"a key that the client never requested gets no rows": {stale, []entry{

@@ -51,12 +51,15 @@ func (h history) related() (related []delivery.Request) {
 // namesNothing reports whether a request has neither keys nor leases, like a grant that fails, or a stream that waits for a connection.
 func namesNothing(q delivery.Request) bool { return len(q.Keys)+len(q.Leases) == 0 }
 
+// retryPause is how soon after a failure a request counts as a reaction to it. clientv3 waits for up to 500 ms before it reopens a stream.
+const retryPause = 600 * time.Millisecond
+
 // retries reports whether q is an unsuccessful attempt to repeat an earlier request: it is the same call, or it begins as that request
-// fails.
+// fails. A stream that waits for a connection can only repeat a request on the same kind of stream.
 func retries(q, earlier delivery.Request) bool {
-	const pause = 600 * time.Millisecond // clientv3 waits for up to 500 ms before it reopens a stream
-	followsFailure := earlier.Failed && earlier.Done <= q.At && q.At-earlier.Done <= pause
-	return q.IsTroubled() && (isSameCall(q, earlier) || followsFailure)
+	followsFailure := earlier.Failed && earlier.Done <= q.At && q.At-earlier.Done <= retryPause
+	isOtherStream := q.Stream != "" && q.Stream != earlier.Stream
+	return q.IsTroubled() && (isSameCall(q, earlier) || followsFailure && !isOtherStream)
 }
 
 // keys returns the keys that the failure is about. isHeld means that the manager keeps them in etcd, so that their leases matter too.

@@ -28,6 +28,13 @@ func TestLongRequestsFitIn120Columns(t *testing.T) {
 	}}}
 	line := "    " + Describe(record.Verdict{Requests: table}).Requests
 	require.LessOrEqual(t, len([]rune(line))+strings.Count(line, "鍵"), 120, line)
-	require.Regexp(t, `^ +3600.000s  file\S*…\S*\.go:123  Range /鍵+…鍵+/end +m1\S*…\S*m5  permission .*….*\(× 5\)$`, line)
+	require.Regexp(t, `^ +3600.000s  file\S*…\S*\.go:123  Range /鍵+…鍵+/end +m1\S*…  permission denied .*…$`, line)
 	require.LessOrEqual(t, format.Width(RequestLines(table, 104)), 104)
+}
+
+func TestOnlyTheKeyOfALongRequestIsShortened(t *testing.T) {
+	table := &record.RequestTable{Rows: []record.RequestRow{{
+		Source: "elector.go:187", Request: "Watch stream breaks /gocron/elector/271b9dc6acfac4202", Member: "m1", Result: "connection failed",
+	}}}
+	require.Contains(t, RequestLines(table, 86), "  Watch stream breaks /gocron/…fac4202  m1  connection failed")
 }
