@@ -1,6 +1,7 @@
 package programtest
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -16,10 +17,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// TestSessionProgram is a program that runs in a child process. It keeps a leased key whose name contains the secret $API_TOKEN.
+// TestSessionProgram is a program that runs in a child process. It keeps a leased key and watches a prefix. Both names contain
+// the secret $API_TOKEN.
 func TestSessionProgram(t *testing.T) {
 	if os.Getenv(programVariable) == "" {
 		t.Skip("this process was not started as a program")
@@ -30,16 +33,17 @@ func TestSessionProgram(t *testing.T) {
 	require.NoError(t, err)
 	_, err = c.Put(t.Context(), "/sessions/"+os.Getenv("API_TOKEN"), "", clientv3.WithLease(session.Lease()))
 	require.NoError(t, err)
-	<-session.Done()
+	c.Watch(t.Context(), "/config/"+os.Getenv("API_TOKEN")+"/", clientv3.WithPrefix())
+	<-c.Ctx().Done()
 }
 
-func TestTranscriptHidesSecretInLeasedKey(t *testing.T) {
+func TestOutputsHideSecretInKeys(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 	command := fmt.Sprintf("%s=1 API_TOKEN=made-up-4711 exec %s -test.run '^TestSessionProgram$' {alpha}", programVariable, testBinary)
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
-		w.Skip("only the start matters")
+		w.Inject(fault.LoseLease(w.Cluster("alpha")))
 	}}
 	timing := bound.Compressed()
 
@@ -47,7 +51,14 @@ func TestTranscriptHidesSecretInLeasedKey(t *testing.T) {
 	r := harness.Repeat(t, func() *harness.Result {
 		return harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: &timing})
 	})
-	require.Regexp(t, `[pP]ut /sessions/\*\*\* \(lease `, r.Record.Transcript(record.TranscriptOptions{}))
+	require.Equal(t, []string{"own keys"}, r.FailedChecks(), r)
+	require.Contains(t, r.Failed()[0].Evidence, "/sessions/***")
+	require.Contains(t, fmt.Sprint(r.Failed()[0].Requests), "Put /sessions/***")
+	saved, err := json.Marshal(report.NewRun(r, ""))
+	require.NoError(t, err)
+	require.Contains(t, string(saved), "/config/***/")
+	require.NotContains(t, string(saved), "made-up")
+	require.NotContains(t, r.Record.Transcript(record.TranscriptOptions{Updates: true}), "made-up")
 }
 
 // TestCleanupProgram is a program that runs in a child process. It registers a leased key, and deletes the key when the lease is lost. Its

@@ -122,10 +122,6 @@ func TestRowsExplainTheFailure(t *testing.T) {
 			sent(14*s, 5, "Status").failing("timed out"),
 			sent(15*s, 1, "Grant").failing("timed out"),
 		}, []string{"1 Grant", "2 Put", "12 KeepAlive", "15 Grant"}},
-		"a key with a secret is found": {lostKey, []entry{
-			sent(1*s, 1, "Put").key("/b/***").writing(),
-			sent(2*s, 2, "Put").key("/a/***").writing(),
-		}, []string{"2 Put"}},
 		"a stream that waits for a connection counts if it follows a related failure": {stale, []entry{
 			sent(11*s, 1, "Stream breaks").on("watch").prefix("/a/").failing("connection failed"),
 			sent(11*s, 2, "Stream waits").on("watch").failing("canceled"),

@@ -9,11 +9,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // related returns the requests that concern the failure, up to its end.
@@ -36,6 +34,9 @@ func (h history) related() (related []delivery.Request) {
 	}
 
 	tenure, _ := h.TenureAt(h.v.Cluster, h.v.At)
+	if len(h.Tenures) > 0 && tenure.From == h.Tenures[0].From {
+		tenure.From = 0 // a program sends its first requests before the harness begins to judge it
+	}
 	for _, q := range h.log.Requests {
 		isRetry := namesNothing(q) && slices.ContainsFunc(related, func(earlier delivery.Request) bool { return retries(q, earlier) })
 		isInTime := q.Done >= tenure.From && (q.At <= h.v.At || q.At < h.until)
@@ -69,30 +70,18 @@ func (h history) keys() (ranges []delivery.Range, isHeld bool) {
 	case topic.IsLock:
 		for _, prefix := range h.LockPrefixes {
 			if topic.Key == "" || strings.HasPrefix(topic.Key, prefix) {
-				ranges = append(ranges, prefixRange(prefix))
+				ranges = append(ranges, prefixRange(h.Hide(prefix)))
 			}
 		}
 		return ranges, true
 	case isOfTrial(h.Record, h.v):
 		return h.trialKeys()
 	case topic.Key != "":
-		return []delivery.Range{{Key: h.masked(topic.Key)}, {Key: topic.Key}}, h.v.Check == rule.OwnKeys
+		return []delivery.Range{{Key: h.Hide(topic.Key)}}, h.v.Check == rule.OwnKeys
 	case h.v.Rule == rule.PromisedRecovery, h.v.Rule == rule.FailedProbes: // these concern the manager's data as a whole
 		return h.log.Followed(), false
 	}
 	return nil, false
-}
-
-// masked returns a key as the history has it, which is with *** in the place of a secret.
-func (h history) masked(key string) string {
-	for _, q := range h.log.Requests {
-		for _, r := range q.Keys {
-			if strings.Contains(r.Key, redact.Hidden) && (request.Kind{Key: r.Key}).Includes(request.Kind{Key: key}) {
-				return r.Key
-			}
-		}
-	}
-	return key
 }
 
 func prefixRange(prefix string) delivery.Range {
