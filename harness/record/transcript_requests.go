@@ -76,16 +76,17 @@ func (s successes) showsLeaseEvent(e delivery.LeaseEvent) bool {
 	return false
 }
 
-// showsWatch reports whether the line of a request says when w was opened and on which member, and whether one says when it was closed.
+// showsWatch reports whether the line of a request or a series includes the opening of w, and whether one includes its end.
 func (s successes) showsWatch(w Watch) (opening, closing bool) {
 	for _, q := range slices.Concat(s[w.Key], s[w.Key+"*"]) {
-		if q.Count == 1 && slices.Equal(q.Members, []string{w.Member}) {
-			opening = opening || q.OpensWatch && q.At <= w.Opened && w.Opened <= q.Done
-			closing = closing || q.EndsWatch && (q.At-w.Closed).Abs() <= closingDelay
+		spans := func(at time.Duration) bool { return q.At-watchLag <= at && at <= q.Done+watchLag }
+		if slices.Contains(q.Members, w.Member) {
+			opening = opening || q.OpensWatch && spans(w.Opened)
+			closing = closing || q.EndsWatch && spans(w.Closed)
 		}
 	}
 	return opening, closing
 }
 
-// closingDelay is how far apart the client and the member may see the end of a watch in real time, for it to count as one event.
-const closingDelay = 10 * time.Millisecond
+// watchLag is how far apart the client and the member may see a watch begin or end in real time, for that to count as one event.
+const watchLag = 100 * time.Millisecond

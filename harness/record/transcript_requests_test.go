@@ -74,10 +74,14 @@ func TestLeaseLineStaysIfNoRequestShowsIt(t *testing.T) {
 }
 
 func TestRequestsReplaceTheLinesOfTheirWatch(t *testing.T) {
+	series := requestAt(3*s, "Watch", "/c")
+	series.Count, series.Last, series.Done = 2, 4*s, 4*s
 	r := recordOfLog(&delivery.Log{Requests: []delivery.Request{
-		requestAt(s, "Watch", "/a/*"), requestAt(s, "Range", "/b"), requestAt(2*s, "Watch ends", "/a/*"),
+		requestAt(s, "Watch", "/a/*"), requestAt(s, "Range", "/b"), requestAt(2*s, "Watch ends", "/a/*"), series,
 	}})
 	r.Watches = []Watch{
+		{Cluster: "alpha", Member: "m1", Key: "/c", Opened: 3 * s, Closed: -1},
+		{Cluster: "alpha", Member: "m1", Key: "/c", Opened: 4 * s, Closed: -1},
 		{Cluster: "alpha", Member: "m1", Key: "/a/", Opened: s, Closed: 2 * s},
 		{Cluster: "alpha", Member: "m2", Key: "/a/", Opened: s, Closed: 2 * s},
 		{Cluster: "alpha", Member: "m1", Key: "/b", Opened: s, Closed: -1},
@@ -90,6 +94,7 @@ func TestRequestsReplaceTheLinesOfTheirWatch(t *testing.T) {
 		"1.000s m2 watch opened on /a/",
 		"2.000s m1 → Watch ends /a/*: ok shop.go:29",
 		"2.000s m2 watch closed on /a/",
+		"3.000s m1 → Watch /c: ok (× 2, every 1s) until 4.000s shop.go:29",
 		"60.000s end",
 	}, plainLines(r))
 }

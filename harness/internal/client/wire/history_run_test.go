@@ -51,7 +51,7 @@ func runWithFault(t *testing.T, inject func(harness.Referrer) fault.Fault, code 
 	client := harness.NewClient("mine", func(ctx context.Context, c *clientv3.Client) error {
 		code(ctx, c)
 		return nil
-	}, harness.Keys(map[string]string{"/shop/a": "1"}))
+	}, harness.Keys(map[string]string{"/shop/a": "1", "/shop/token": "made-up-4711"}))
 	timing := bound.Production().Brief()
 	return harness.Execute(t.Context(), virtual.New(t, 1), scenario, client, harness.Options{Timing: &timing})
 }
@@ -91,6 +91,38 @@ func TestHistoryNamesTheLinesOfTheClient(t *testing.T) {
 	require.Equal(t, sessionLine, sites["LeaseGrant"])
 	require.Equal(t, sessionLine+" (grant)", sites["LeaseKeepAlive"])
 	require.NotContains(t, sites, "Put", "only the workload puts")
+}
+
+func TestReopenedWatchKeepsItsLine(t *testing.T) {
+	testutil.SkipIfShort(t)
+	r := runWithFault(t, fault.Kill, func(ctx context.Context, c *clientv3.Client) {
+		go watchShop(ctx, c)
+		time.Sleep(time.Second)
+		for range 40 {
+			one, cancel := context.WithTimeout(ctx, 120*time.Millisecond)
+			for range c.Watch(one, here()) {
+			}
+			cancel()
+		}
+		<-ctx.Done()
+	})
+
+	watches := 0
+	for _, q := range r.Record.DeliveryLog("alpha").Requests {
+		if q.OpensWatch && q.Key == q.Site {
+			watches += q.Count
+		}
+	}
+	require.Greater(t, watches, 32)
+}
+
+func TestHistoryHidesTheSecretsOfTheWorkload(t *testing.T) {
+	testutil.SkipIfShort(t)
+	r := runWithFault(t, fault.Kill, func(ctx context.Context, c *clientv3.Client) {
+		_, _ = c.Get(ctx, "/auth/made-up-4711")
+		watchShop(ctx, c)
+	})
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "Range /auth/***")
 }
 
 func TestConcurrentWatchesHaveNoWrongLine(t *testing.T) {

@@ -27,10 +27,11 @@ type streamHistory struct {
 	method  string
 	opening *delivery.Request
 
-	mu      sync.Mutex
-	member  string
-	waiting []streamRequest // oldest first; the log limits their number
-	served  []streamRequest // the open watches or the renewed leases, which an error of the stream affects
+	mu       sync.Mutex
+	member   string
+	hasEnded bool
+	waiting  []streamRequest // oldest first; the log limits their number
+	served   []streamRequest // the open watches or the renewed leases, which an error of the stream affects
 }
 
 // streamRequest is a request on a stream.
@@ -228,10 +229,14 @@ func (h *streamHistory) endWatch(id int64, why error) {
 		return
 	}
 	watch.entry.Method, watch.entry.OpensWatch, watch.entry.EndsWatch = "Watch ends", false, true
+	result := "closed"
+	if h.hasEnded && h.caller.conn != nil { // the proxy cannot tell who has ended a program's stream
+		result = "its stream ended"
+	}
 	if pending := h.begin(watch.entry); why != nil {
 		h.caller.fail(pending, h.member, why)
 	} else {
-		h.caller.end(pending, delivery.Outcome{Member: h.member, Result: "closed", IsRoutine: h.caller.isStopping()})
+		h.caller.end(pending, delivery.Outcome{Member: h.member, Result: result, IsRoutine: h.caller.isStopping()})
 	}
 }
 
@@ -242,6 +247,7 @@ func (h *streamHistory) onEnd(member string, err error) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.hasEnded = true
 	member = cmp.Or(member, h.member)
 	for _, sent := range h.waiting {
 		h.caller.fail(sent.pending, member, err)

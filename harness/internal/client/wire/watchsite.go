@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -10,14 +11,19 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// maxLookups limits how often the stacks of all goroutines are searched between two changes of the faults, and maxWatchSites how many
-// watches are remembered. A watch beyond either limit has no line.
-const maxLookups, maxWatchSites = 32, 256
+// A watch that exceeds one of these limits has no line.
+const (
+	// Searching the stacks of all goroutines is costly, so a client gets firstLookups, and one more for each lookupInterval of the run.
+	firstLookups   = 32
+	lookupInterval = 100 * time.Millisecond
+	// maxWatchSites is how many watches are remembered.
+	maxWatchSites = 256
+)
 
 // watchSites remembers which lines of the client's code have called Watch.
 type watchSites struct {
-	known          []watchSite
-	phase, lookups int
+	known   []watchSite
+	lookups int
 }
 
 type watchSite struct {
@@ -31,13 +37,10 @@ type watchSite struct {
 // clientv3 sends the request from a goroutine of its own. Either the request resumes an earlier watch of the same keys, or its caller is
 // waiting in Watch right now. So the line is certain if all these candidates have the same one.
 func (w *Wire) watchSite(ctx context.Context, create *pb.WatchCreateRequest) string {
-	phase := w.phase()
+	allowed := firstLookups + int(w.Recorder.Now()/lookupInterval)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	sites := &w.watchSites
-	if sites.phase != phase {
-		sites.phase, sites.lookups = phase, 0
-	}
 
 	keys := delivery.Range{Key: string(create.GetKey()), End: string(create.GetRangeEnd())}
 	sites.known = slices.DeleteFunc(sites.known, func(s watchSite) bool { return s.ctx.Err() != nil })
@@ -47,7 +50,8 @@ func (w *Wire) watchSite(ctx context.Context, create *pb.WatchCreateRequest) str
 	}
 
 	candidates := []string{""}
-	if sites.lookups++; sites.lookups <= maxLookups {
+	if sites.lookups < allowed {
+		sites.lookups++
 		candidates = goroutine.LinesCalling("go.etcd.io/etcd/client/v3.(*watcher).Watch")
 	}
 	if i >= 0 {

@@ -416,7 +416,6 @@ func (o *ownership) searchPrefixes() []string {
 	return o.owner.LockPrefixes
 }
 
-// competesWith reports whether two claims are of different managers, and on the same lock.
 // topic returns the topic of a failure for which this claim is to blame. The failure began at since, or when the claim's key was lost.
 func (o *ownership) topic(since time.Duration) record.Topic {
 	if o.lastKey != nil {
@@ -425,6 +424,7 @@ func (o *ownership) topic(since time.Duration) record.Topic {
 	return record.Topic{Key: o.Key, IsLock: true, Manager: o.owner.Manager, Since: since}
 }
 
+// competesWith reports whether two claims are of different managers, and on the same lock.
 func (o *ownership) competesWith(other *ownership) bool {
 	return o.owner != other.owner && o.Cluster == other.Cluster && o.Lock == other.Lock
 }

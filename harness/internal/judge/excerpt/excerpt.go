@@ -219,9 +219,10 @@ func (h history) silenceAfter(related []delivery.Request) string {
 	}
 	// Only a request with a source line was seen inside the manager. A program is seen behind the faults, which may swallow its requests.
 	isSeenInside := slices.ContainsFunc(related, func(q delivery.Request) bool { return q.Site != "" })
-	// An entry that names nothing, such as a stream that waits for a connection, may stand for a related request.
+	// An entry that does not list its keys and leases, such as a stream that waits for a connection, may stand for a related request.
 	mayHaveSent := slices.ContainsFunc(h.log.Requests, func(q delivery.Request) bool {
-		return namesNothing(q) && q.IsTroubled() && q.Done > from && q.At < h.until
+		isVague := namesNothing(q) && q.IsTroubled() || q.HasCoveringRange || q.LacksLeases
+		return isVague && q.Done > from && q.At < h.until
 	})
 	hasEnded := slices.ContainsFunc(h.log.Lives, func(l delivery.Life) bool { return from <= l.Ended && l.Ended < h.until })
 	wasStopped := disruption.Union(h.Disruptions(h.v.Cluster).ClientFaults).Overlaps(disruption.Span{From: from, To: h.until})

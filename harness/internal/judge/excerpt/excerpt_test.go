@@ -28,6 +28,11 @@ func (q entry) lease(id int64) entry    { q.Leases = []int64{id}; return q }
 func (q entry) writing() entry          { q.Writes = true; return q }
 func (q entry) watching() entry         { q.OpensWatch = true; return q }
 
+func (q entry) amongMany() entry {
+	q.HasCoveringRange, q.LacksLeases = len(q.Keys) > 0, len(q.Leases) > 0
+	return q
+}
+
 func (q entry) on(stream string) entry { q.Stream = stream; return q }
 
 func (q entry) failing(why string) entry {
@@ -45,6 +50,7 @@ func recordOf(requests ...entry) *record.Record {
 	r := record.Empty()
 	r.End = time.Minute
 	r.Clusters = []record.Cluster{{Name: "alpha"}}
+	r.Tenures = []record.Tenure{{Cluster: "alpha", From: s, To: -1}}
 	r.LockPrefixes = []string{"/lock/", "/other-lock/"}
 	r.Deliveries["alpha"] = &delivery.Log{}
 	for _, q := range requests {
@@ -151,6 +157,17 @@ func TestRowsExplainTheFailure(t *testing.T) {
 			sent(1*s, 2, "Watch").prefix("/a/").watching().repeated(40, 19*s),
 			sent(2*s, 3, "Watch").key("/b").watching(),
 		}, []string{"1 Watch"}},
+		"reads of many other keys are left out": {stale, []entry{
+			sent(1*s, 1, "Watch").prefix("/a/").watching(),
+			sent(11*s, 2, "Range").prefix("/").amongMany().failing("timed out"),
+		}, []string{"1 Watch"}},
+		"one of many registrations gets their series": {lostKey, []entry{
+			sent(1*s, 1, "Put").prefix("/a/").lease(7).amongMany().writing(),
+			sent(2*s, 2, "KeepAlive").lease(8).amongMany().repeated(500, 50*s),
+		}, []string{"1 Put", "2 KeepAlive"}},
+		"a program's requests before its tenure count": {stale, []entry{
+			sent(s/2, 1, "Watch").prefix("/a/").watching(),
+		}, []string{"0.5 Watch"}},
 		"a leaked goroutine gets no rows": {failure(rule.Leaks, rule.GoroutineLeft, record.Topic{}), []entry{
 			sent(11*s, 1, "Range").prefix("/a/").failing("timed out"),
 		}, nil},
@@ -213,6 +230,9 @@ func TestNoteSaysOnlyWhatIsKnown(t *testing.T) {
 		"a slow poller":              {func(_ *record.Record, l *delivery.Log) { l.Requests[0].At, l.Requests[0].Count = -20*s, 2 }, ""},
 		"a stream that waits for a connection": {func(_ *record.Record, l *delivery.Log) {
 			l.Requests = append(l.Requests, delivery.Request{At: 15 * s, Done: delivery.Never})
+		}, ""},
+		"a series of more leases than it lists": {func(_ *record.Record, l *delivery.Log) {
+			l.Requests = append(l.Requests, delivery.Request(sent(15*s, 2, "KeepAlive").lease(8).amongMany()))
 		}, ""},
 		"a full log": {
 			func(_ *record.Record, l *delivery.Log) { l.RequestsFullAt = 12 * s },

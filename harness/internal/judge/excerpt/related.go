@@ -25,7 +25,7 @@ func (h history) related() (related []delivery.Request) {
 	}
 	var leases []int64
 	for _, q := range h.log.Requests {
-		if (isHeld && hasKey(q)) || h.wasHit(q) {
+		if (isHeld && hasKey(q) && !q.HasCoveringRange) || h.wasHit(q) {
 			leases = append(leases, q.Leases...)
 		}
 	}
@@ -37,14 +37,22 @@ func (h history) related() (related []delivery.Request) {
 	if len(h.Tenures) > 0 && tenure.From == h.Tenures[0].From {
 		tenure.From = 0 // a program sends its first requests before the harness begins to judge it
 	}
+	var possible []delivery.Request // the series of many keys or leases that may include the right one
 	for _, q := range h.log.Requests {
 		isRetry := namesNothing(q) && slices.ContainsFunc(related, func(earlier delivery.Request) bool { return retries(q, earlier) })
 		isInTime := q.Done >= tenure.From && (q.At <= h.v.At || q.At < h.until)
 		// The manager's cleanup explains no earlier failure.
 		isCleanup := h.ManagerClose >= 0 && q.At >= h.ManagerClose && h.v.Rule != rule.ForeignKeyGone
-		if isInTime && !isCleanup && (hasKey(q) || hasLease(q) || isRetry || h.wasHit(q)) {
+		switch {
+		case !isInTime || isCleanup:
+		case hasKey(q) && !q.HasCoveringRange, hasLease(q), isRetry, h.wasHit(q):
 			related = append(related, q)
+		case hasKey(q), isHeld && q.LacksLeases && len(q.Keys) == 0:
+			possible = append(possible, q)
 		}
+	}
+	if len(related) == 0 {
+		return possible
 	}
 	return related
 }

@@ -84,6 +84,15 @@ func TestRequestsFoldIntoSeries(t *testing.T) {
 			},
 			[]string{"0s /a m1 ok ×3000", "1ms /a m1 no leader ×3000"},
 		},
+		"bursts share a series, until a pause that breaks their rhythm": {
+			func(c *client) {
+				for _, pause := range []time.Duration{3 * s, 3 * s, 20 * s, 0} {
+					c.poll("/a", 20, 0, okFromM1)
+					c.wait(pause)
+				}
+			},
+			[]string{"0s /a m1 ok ×60", "26s /a m1 ok ×20"},
+		},
 		"a series ends at a change of member": {
 			func(c *client) {
 				c.poll("/a", 1, s, from("m1"))
@@ -182,11 +191,21 @@ func TestSeriesTouchesAllItsKeys(t *testing.T) {
 
 	series := c.Copy().Requests[0]
 	require.LessOrEqual(t, len(series.Keys), handful)
+	require.True(t, series.HasCoveringRange)
 	for i := range 100 {
 		require.True(t, series.Touches(Range{Key: fmt.Sprint("/session/", i)}), i)
 	}
 	require.True(t, series.Touches(Range{"/", "0"}))
 	require.False(t, series.Touches(Range{Key: "/config"}))
+}
+
+func TestSeriesSaysThatItLacksLeases(t *testing.T) {
+	var series Request
+	for id := range int64(handful + 1) {
+		require.False(t, series.LacksLeases)
+		series.AddSubjects(&Request{Leases: []int64{id}})
+	}
+	require.True(t, series.LacksLeases)
 }
 
 func TestFullHistoryStaysTrue(t *testing.T) {

@@ -17,8 +17,10 @@ const (
 	handful = 8
 	// Outcomes that alternate faster than this have two series that overlap, instead of a new series for each change.
 	minAlternation = time.Second
-	// A series ends at a pause that is longer than minBreak, and than three of its intervals.
+	// A series ends at a pause that is longer than minBreak, and than three times its longest pause so far.
 	minBreak = 2 * time.Second
+	// Requests within this time are one burst, such as the renewals of many leases. The pause after the first burst sets the rhythm.
+	maxBurst = 100 * time.Millisecond
 	// A revision that stays the same for this long gets a series of its own.
 	minStandstill = 3 * time.Second
 )
@@ -108,7 +110,7 @@ func (r *Request) hasMember(next *Request) bool {
 // request with another outcome, which it looks for in entries.
 func (r *Request) hasEndedBefore(next *Request, entries []Request) bool {
 	gap := next.At - r.Done
-	hasPaused := r.Count > 1 && gap > max(minBreak, 3*r.Interval())
+	hasPaused := r.Last-r.At > maxBurst && gap > max(minBreak, 3*r.longestGap)
 
 	hasMoved, moves := r.First != r.Result, r.Result != next.Result
 	beginsStandstill := hasMoved && !moves && next.At-r.resultSince >= minStandstill
@@ -124,6 +126,7 @@ func (r *Request) hasEndedBefore(next *Request, entries []Request) bool {
 
 // add adds a request or a series to the series.
 func (r *Request) add(other *Request) {
+	r.longestGap = max(r.longestGap, other.longestGap, other.At-r.Done, r.At-other.Done)
 	if other.serial < r.serial {
 		r.serial, r.At, r.First = other.serial, other.At, other.First
 	} else if other.Last >= r.Last && other.Result != r.Result {
@@ -141,11 +144,14 @@ func (r *Request) add(other *Request) {
 
 // AddSubjects adds the keys and leases of another request to r. It changes no slice in place, since copies of the log share them.
 func (r *Request) AddSubjects(other *Request) {
+	r.HasCoveringRange = r.HasCoveringRange || other.HasCoveringRange
+	r.LacksLeases = r.LacksLeases || other.LacksLeases
 	for _, keys := range other.Keys {
 		r.addKeys(keys)
 	}
 	for _, id := range other.Leases {
 		if !slices.Contains(r.Leases, id) {
+			r.LacksLeases = r.LacksLeases || len(r.Leases) == handful
 			latest := r.Leases[max(0, len(r.Leases)-handful+1):]
 			r.Leases = append(slices.Clip(latest), id)
 		}
@@ -173,5 +179,5 @@ func (r *Request) addKeys(keys Range) {
 			all.End = max(all.End, own.End, own.Key+"\x00")
 		}
 	}
-	r.Keys = []Range{all}
+	r.Keys, r.HasCoveringRange = []Range{all}, true
 }

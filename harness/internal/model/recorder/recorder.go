@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Recorder fills in the [record.Record] of one manager during a run. It is safe for concurrent use, and its methods return at once.
@@ -35,6 +36,7 @@ type sharedState struct {
 	mu         sync.Mutex // guards the fields below, and the recorders' fields
 	run        record.Run
 	finished   bool
+	secrets    redact.Secrets // see HideInHistory
 	recorders  []*Recorder
 	discard    *Recorder            // a recorder that ignores everything, for the control clients
 	lastValues map[[2]string]string // for each cluster and key, the last value that a manager wrote
