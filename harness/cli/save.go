@@ -142,12 +142,11 @@ func (s *saver) add(run report.Run) {
 	s.count++
 	if run.Inevitable != nil {
 		s.shrunk++
+	} else if s.junit != nil {
+		s.cases.Add(run)
 	}
 	if s.runs != nil && s.writeErr == nil {
 		s.writeErr = report.Write(s.runs, run)
-	}
-	if s.junit != nil {
-		s.cases.Add(run)
 	}
 	if s.page != nil {
 		s.pageRuns.Add(run)

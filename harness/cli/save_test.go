@@ -135,6 +135,23 @@ func TestRunAndMatrixWriteJUnit(t *testing.T) {
 	}
 }
 
+func TestShrunkCopyIsNoTestCase(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run := report.Run{Format: report.Format, Scenario: "schedule", Outcome: record.Failed}
+	shrunk := run
+	shrunk.Inevitable = &report.Inevitable{}
+	var saved strings.Builder
+	require.NoError(t, report.Write(&saved, run))
+	require.NoError(t, report.Write(&saved, shrunk))
+	require.NoError(t, os.WriteFile("runs.jsonl", []byte(saved.String()), 0o600))
+
+	c := call(t.Context(), "report", "runs.jsonl", "--junit", "runs.xml")
+	require.Equal(t, exitPassed, c.code, c.stderr)
+	cases, err := os.ReadFile("runs.xml")
+	require.NoError(t, err)
+	require.Contains(t, string(cases), `<testsuites name="stormwatch" tests="1" failures="1"`)
+}
+
 func TestReportWritesJUnitFromRecords(t *testing.T) {
 	testutil.SkipIfShort(t)
 	dir := t.TempDir()
@@ -237,8 +254,8 @@ func TestSaverLimitsRecordsInMemory(t *testing.T) {
 			failures++
 		}
 	}
-	require.Less(t, held, 2*page.DefaultMost)
-	require.Equal(t, page.DefaultMost, failures)
+	require.Less(t, held, 2*page.MaxRuns)
+	require.Equal(t, page.MaxRuns, failures)
 	k.close(&err)
 	files.close(&err)
 	require.NoError(t, err)

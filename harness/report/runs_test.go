@@ -130,12 +130,11 @@ func TestRequestsAreSavedOnceInTheTranscript(t *testing.T) {
 	}, saved)
 }
 
-func TestLargerSideOfAPartition(t *testing.T) {
-	one, two := []string{"m2"}, []string{"m1", "m3"}
-	require.Equal(t, two, largerSide(record.Fault{On: two, Against: one}))
-	require.Equal(t, two, largerSide(record.Fault{On: one, Against: two}))
-	require.Empty(t, largerSide(record.Fault{On: one, Against: []string{"m1"}}))
-	require.Empty(t, largerSide(record.Fault{On: two}))
+func TestPartitionKeepsItsGroups(t *testing.T) {
+	r := testResult()
+	r.Record.Faults[0].On, r.Record.Faults[0].Against = []string{"m1"}, []string{"m2"}
+	saved := NewRun(r, "").Record.Faults[0]
+	require.Equal(t, [][]string{{"m1", "m2"}, {"m2"}}, [][]string{saved.On, saved.Against})
 }
 
 func TestListsAreNeverNull(t *testing.T) {

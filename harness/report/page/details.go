@@ -12,7 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/report"
 )
 
 // details is what the page shows of an open run.
@@ -77,7 +76,8 @@ func addDetails(all map[string]string, r, parent *run, live bool) error {
 	return err
 }
 
-// parts returns the run's trials with the worst first, or else its shrunk copies. It leaves out a copy that repeats an earlier one.
+// parts returns the run's trials with the worst first, or else its shrunk copies. It leaves out a copy that repeats an earlier one. It
+// also leaves out a copy without a record, whose verdicts are those of the whole run.
 func (r *run) parts() (title string, parts []*run) {
 	for i := range r.Trials {
 		parts = append(parts, &run{Run: &r.Trials[i]})
@@ -86,7 +86,8 @@ func (r *run) parts() (title string, parts []*run) {
 		return "Trials", slices.Concat(groupByCause(parts)...)
 	}
 	for _, c := range r.shrunk {
-		if !slices.ContainsFunc(parts, func(earlier *run) bool { return earlier.Again == c.Again }) {
+		isRepeat := slices.ContainsFunc(parts, func(earlier *run) bool { return earlier.Again == c.Again })
+		if c.Record != nil && !isRepeat {
 			parts = append(parts, &run{Run: c.Run})
 		}
 	}
@@ -132,7 +133,7 @@ func (d *details) draw() error {
 	err := lanes.Draw(&svg, *d.Run, o)
 	d.SVG = template.HTML(svg.String())
 	d.Words = lanes.Words(*d.Run)
-	d.Legend = lanes.Legend([]report.Run{*d.Run})
+	d.Legend = lanes.Legend(*d.Run)
 	return err
 }
 

@@ -31,10 +31,12 @@ func (r *run) sentence() string {
 	return strings.TrimSpace(lanes.Sentence(*r.Run) + " " + reruns.Note())
 }
 
-// outcomesOf converts runs to results with the fields that [batch.Counts] reads.
+// outcomesOf converts runs to results with the fields that [batch.Counts] reads. A soak's terminal counts a run with only known
+// failures as failed, so such a run is not marked as known.
 func outcomesOf(runs []*run) (results []*harness.Result) {
+	isSoak := slices.ContainsFunc(runs, (*run).isDrawn)
 	for _, r := range runs {
-		result := &harness.Result{Outcome: r.Outcome, Verdicts: r.Verdicts, Known: r.isKnown()}
+		result := &harness.Result{Outcome: r.Outcome, Verdicts: r.Verdicts, Known: r.isKnown() && !isSoak}
 		for _, trial := range r.Trials {
 			result.Trials = append(result.Trials, &harness.Result{Outcome: trial.Outcome})
 		}

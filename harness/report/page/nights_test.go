@@ -3,7 +3,10 @@ package page_test
 import (
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -189,6 +192,59 @@ func TestNightsInBrowser(t *testing.T) {
 		})
 	}
 
+	t.Run("the picture opens at the first failure and follows a line to its cluster", func(t *testing.T) {
+		r := sample.HungLeader()
+		r.Record.Clusters[1].Members = strings.Fields("m1 m2 m3 m4 m5 m6 m7 m8 m9 m10 m11 m12 m13 m14 m15")
+		r.Record.Violations = append(r.Record.Violations, report.Violation{At: 9000, Cluster: "beta", Check: "gentleness"})
+		r.Record.Transcript = append(r.Record.Transcript, report.Entry{At: 30_000, Cluster: "beta", Text: "check gentleness FAILS"})
+		p := open(t, b, []report.Run{r, sample.Recovers()}, page.Options{})
+		marksInView := func() []string {
+			return browser.Eval[[]string](p, `(box => [...document.querySelectorAll("text.violation")].filter(e => `+
+				`(r => r.top >= box.top && r.bottom <= box.bottom)(e.getBoundingClientRect())).map(e => e.textContent))`+
+				`(document.querySelector(".picture").getBoundingClientRect())`)
+		}
+		p.Do(chromedp.EmulateViewport(1280, 600), click("tr.run a"))
+		require.Equal(t, []string{"✗ gentleness 9.00s"}, marksInView())
+		p.Do(click(".log li:nth-child(3)"))
+		require.Equal(t, []string{"✗ freshness 15.35s"}, marksInView())
+		p.Do(click(".log li:last-child"))
+		require.Equal(t, []string{"✗ gentleness 9.00s"}, marksInView())
+	})
+
+	t.Run("the filter finds a problem that is not a run's first", func(t *testing.T) {
+		both := soakRun(7, "stale-watch")
+		both.Verdicts = append(both.Verdicts, record.Verdict{Check: "honesty", Outcome: record.Failed, Diagnosis: "false-health"})
+		p := open(t, b, append(mixedNight(), both), page.Options{})
+		p.Do(focusOn("[name=text]"), chromedp.KeyEvent("false-health"))
+		require.Equal(t, []string{"seed 7"}, visible(p, seedCells))
+	})
+
+	t.Run("a live page renews its verdicts and keeps them open", func(t *testing.T) {
+		var hasFailed atomic.Bool
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			r := sample.HungLeader()
+			if !hasFailed.Load() {
+				r.Verdicts[0].Outcome = record.Passed
+			}
+			_ = page.Write(w, []report.Run{r}, page.Options{Live: "<p>controls</p>"}) // the tab may have closed
+		}))
+		defer server.Close()
+		p := browser.NewTab(t, b)
+		p.Do(chromedp.Navigate(server.URL), click(".columns summary"))
+		hasFailed.Store(true)
+		p.WaitFor(`document.querySelector(".verdicts .failed") !== null`)
+		require.True(t, browser.Eval[bool](p, `document.querySelector(".columns details").open`))
+	})
+
+	t.Run("a narrow table of long names shows its last column", func(t *testing.T) {
+		runs := []report.Run{sample.HungLeader(), sample.Recovers()}
+		runs[0].Scenario, runs[1].Seed = "leader-isolated-during-compaction", runs[0].Seed
+		p := open(t, b, runs, page.Options{})
+		p.Do(chromedp.EmulateViewport(420, 800))
+		require.Equal(t, []string{"Scenario", "Verdict", "Manager", "Recovery"}, visible(p, "thead th"))
+		require.LessOrEqual(t, browser.Eval[int](p, `document.querySelector("#runs").offsetWidth`), 400)
+	})
+
 	t.Run("the wheel scrolls after a click on the picture", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
 		p.Do(chromedp.EmulateViewport(1280, 400), click(".log li"), focusOn(".frame"))
@@ -226,7 +282,7 @@ func TestNightsInBrowser(t *testing.T) {
 
 func TestRareAndWorstRunsAreLinkedOnAFullPage(t *testing.T) {
 	var c page.Collector
-	for seed := range uint64(page.DefaultMost + 100) {
+	for seed := range uint64(page.MaxRuns + 100) {
 		r := soakRun(seed, "stale-watch")
 		switch seed {
 		case 250, 260:
@@ -256,4 +312,22 @@ func TestTwoNightsWithTheSameSeedStayApart(t *testing.T) {
 func TestShrunkCopyStandsInForItsMissingRun(t *testing.T) {
 	orphan := shrunkCopy(soakRun(1, "stale-watch"))
 	require.Contains(t, header(t, orphan, orphan, soakRun(2, "")), "2 runs: 1 passed, 1 failed")
+}
+
+func TestShrunkCopyWithoutARecordHasOnlyACard(t *testing.T) {
+	r := soakRun(1, "stale-watch")
+	fromFile := shrunkCopy(r)
+	fromFile.Record = nil
+	text := render(t, []report.Run{r, fromFile, soakRun(2, "")}, page.Options{})
+	require.Contains(t, text, `Shrunk schedule: <code class="schedule">`+shrunkSteps)
+	require.NotContains(t, text, "run=1-1")
+}
+
+// The terminal counts a soak's known failures as failed, and those of other commands separately.
+func TestKnownFailuresAreCountedAsInTheTerminal(t *testing.T) {
+	known := soakRun(1, "stale-watch")
+	known.Verdicts[0].Known = true
+	require.Contains(t, header(t, known, known), "0 passed, 0 failed, 0 not judged, 2 failed as known;")
+	known.Schedule = "generated\ncluster alpha 3\n"
+	require.Contains(t, header(t, known, known), "0 passed, 2 failed, 0 not judged; 0 new problems, 1 known.")
 }

@@ -40,8 +40,8 @@ var layout = template.Must(template.New("page").Funcs(template.FuncMap{
 	"facts": facts, "mark": mark, "outcome": rank.OutcomeText, "status": rank.Status, "seconds": format.Seconds,
 }).Parse(pageHTML))
 
-// DefaultMost is how many runs a page shows by default.
-const DefaultMost = 200
+// MaxRuns is the most runs that a page shows. Runs that failed or were not judged come first, and the page says what it omits.
+const MaxRuns = 200
 
 // Options say how a page is made. The zero value is ready to use.
 type Options struct {
@@ -58,8 +58,6 @@ type Options struct {
 	// once a second. It submits each form in Live as JSON to the URL in the form's data-post attribute. Elements that may change need an
 	// id. If Live is empty, the page is static and makes no requests.
 	Live template.HTML
-	// Most limits how many runs the page shows. Runs that failed or were not judged come first, and the page says what it omits. Zero: 200.
-	Most int
 }
 
 // content is the data of the page's template.
@@ -81,7 +79,7 @@ type content struct {
 func Write(w io.Writer, saved []report.Run, o Options) error {
 	runs := foldShrunk(saved)
 	problems := rankProblems(runs)
-	groups := groupByCause(selectRuns(runs, problems, cmp.Or(max(o.Most, 0), DefaultMost)))
+	groups := groupByCause(selectRuns(runs, problems, MaxRuns))
 	shown := slices.Concat(groups...)
 	for i, r := range shown {
 		r.ID = strconv.Itoa(i + 1)

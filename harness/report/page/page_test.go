@@ -2,6 +2,7 @@ package page_test
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,25 +49,20 @@ func TestPageEscapesRunData(t *testing.T) {
 
 func TestTruncatedPagePrefersFailures(t *testing.T) {
 	testutil.SkipIfShort(t)
-	text := render(t, sample.Many(1000), page.Options{Most: 250})
-	require.Contains(t, text, "1000 runs: 800 passed, 200 failed, 0 not judged; 1 new problem, 0 known.")
-	require.Contains(t, text, "This page shows 250 of the 1000 runs: every run that failed or was not judged (200), and 50 of the others.")
-	require.Equal(t, 200, strings.Count(text, `<td><span class="verdict failed">`))
+	text := render(t, sample.Many(750), page.Options{})
+	require.Contains(t, text, "750 runs: 600 passed, 150 failed, 0 not judged; 1 new problem, 0 known.")
+	require.Contains(t, text, "This page shows 200 of the 750 runs: every run that failed or was not judged (150), and 50 of the others.")
+	require.Equal(t, 150, strings.Count(text, `<td><span class="verdict failed">`))
 	require.Equal(t, 50, strings.Count(text, `<td><span class="verdict passed">`))
 
-	text = render(t, sample.Many(1000), page.Options{Most: 100})
-	require.Contains(t, text, "This page shows 100 of the 1000 runs: some of the 200 that failed or were not judged,")
-	require.Equal(t, 100, strings.Count(text, `<td><span class="verdict failed">`))
+	text = render(t, sample.Many(1250), page.Options{})
+	require.Contains(t, text, "This page shows 200 of the 1250 runs: some of the 250 that failed or were not judged,")
+	require.Equal(t, 200, strings.Count(text, `<td><span class="verdict failed">`))
 }
 
 func TestTruncatedPagePrefersRunsWithRecords(t *testing.T) {
-	runs := sample.Many(100)
-	for i := range runs {
-		if i >= 50 && runs[i].Outcome == "passed" {
-			runs[i].Record = nil
-		}
-	}
-	require.Equal(t, 40, strings.Count(render(t, runs, page.Options{Most: 40}), "<svg"))
+	bare := slices.Repeat([]report.Run{{Outcome: "passed"}}, page.MaxRuns)
+	require.Equal(t, 1, strings.Count(render(t, append(bare, sample.Recovers()), page.Options{}), "<svg"))
 }
 
 func TestRunsWithoutARecordHaveARow(t *testing.T) {

@@ -3,6 +3,7 @@ package page_test
 import (
 	"html"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -119,7 +120,9 @@ func TestKnownProblemsFollowTheNewOne(t *testing.T) {
 
 	require.Regexp(t, `(?s)1 new problem, 1 known.*<h2>new: leaks.*>run b<.*<h2>known: stale-watch`, header(t, accepted, leaky))
 	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{}), ">✗ known<")
-	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{Most: 1}), `<td><a href="#run=1">b<`)
+	accepted.Record = nil
+	full := append(slices.Repeat([]report.Run{accepted}, page.MaxRuns), leaky)
+	require.Contains(t, render(t, full, page.Options{}), `<td><a href="#run=1">b<`)
 }
 
 func TestOneRunWithoutDiagnosisListsNoProblems(t *testing.T) {

@@ -76,6 +76,12 @@ func needsAttention(o record.Outcome) bool { return o == record.Failed || o == r
 
 func (r *run) isKnown() bool { return r.Outcome == record.Failed && rank.IsKnown(r.Verdicts) }
 
+// isDrawn reports whether the run has a schedule that a soak has drawn.
+func (r *run) isDrawn() bool {
+	parsed, err := schedule.Parse(r.Schedule)
+	return err == nil && parsed.Generated && r.Scenario == soakScenario
+}
+
 // Verdict returns the run's outcome, or the status of its failures if none is new.
 func (r *run) Verdict() string {
 	if r.isKnown() {

@@ -91,7 +91,7 @@ func (c *Collector) Add(r report.Run) {
 	if _, isSeen := c.failures[problems]; !isSeen {
 		c.failures[problems] = failed
 	}
-	if mayBeNamed := c.countFailures(r.Manager, failed); ahead >= DefaultMost && !mayBeNamed {
+	if mayBeNamed := c.countFailures(r.Manager, failed); ahead >= MaxRuns && !mayBeNamed {
 		r = report.Run{
 			Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Seed: r.Seed, Outcome: r.Outcome, Started: r.Started,
 			Verdicts: c.failures[problems],

@@ -183,6 +183,25 @@ func TestStallFromBeforeTheLastChangeIsGivenByAge(t *testing.T) {
 	}
 }
 
+// The view is stale from 16 s to 60 s, and a second fault starts in between. No recovery covers the age that the symptom gives.
+func TestStallGivenByAgeIsNoLateRecovery(t *testing.T) {
+	const s = time.Second
+	r := record.Empty()
+	r.Timing = bound.Production()
+	r.Kinds = []record.Kind{{}}
+	r.End = 100 * s
+	r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+	scope := record.Scope{Cluster: "alpha"}
+	r.Faults = []record.Fault{{From: 15 * s, To: 70 * s, Scope: scope}, {From: 22 * s, To: 70 * s, Scope: scope}}
+	r.Commits = []record.Commit{{Cluster: "alpha", Begun: 16 * s, At: 16 * s, Value: "1"}}
+	r.Views = []record.View{{Cluster: "alpha", At: 60 * s, Changes: []record.Change{{Value: "1"}}}}
+
+	v := check.JudgeBy(r, check.Freshness{})[0]
+	assert.Contains(t, newFailure(r, v).lateness(), "It was stale for 44 s")
+	_, ok := LateRecovery(r, v)
+	assert.False(t, ok)
+}
+
 // A fault starts at 15 s, and the view lacks every update from shortly before that until 50 s. The steady-state limit is 2 s.
 func TestOrdinaryLagAtTheFaultIsNoEarlierStall(t *testing.T) {
 	const s = time.Second

@@ -100,7 +100,7 @@ func write(t *testing.T, runs ...report.Run) string {
 	return b.String()
 }
 
-// runs returns five runs of two managers: one that passed, one that failed, a shrunk failure, one that was skipped, and one that was not
+// runs returns five runs of two managers: one that passed, one that failed, a failed schedule, one that was skipped, and one that was not
 // judged.
 func runs() []report.Run {
 	run := report.Run{Scenario: "hung-leader", Engine: "virtual", Manager: "mine", Seed: 3, Outcome: record.Passed, Wall: 1234.5678}
@@ -111,15 +111,15 @@ func runs() []report.Run {
 		{Check: "freshness", Outcome: record.Failed, Evidence: "alpha was stale <for 5s> & more\nthe view showed \x00"},
 		{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine"},
 	}
-	shrunk := failed
-	shrunk.Verdicts, shrunk.Schedule = failed.Verdicts[:2], "5s for 30s HangDisk(alpha/leader)\n"
-	shrunk.Inevitable = &report.Inevitable{At: 9100, Text: "healing later does not help"}
+	scheduled := failed
+	scheduled.Verdicts, scheduled.Schedule = failed.Verdicts[:2], "5s for 30s HangDisk(alpha/leader)\n"
+	scheduled.Scenario = "schedule"
 	skipped := run
 	skipped.Scenario, skipped.Outcome, skipped.Cause = "owner-frozen", record.Skipped, "the workload has nothing to own"
 	unjudged := run
 	unjudged.Manager, unjudged.Outcome, unjudged.Cause, unjudged.Again = "other", record.NotJudged, "the disk is full\nwrite: no space",
 		"stormwatch run"
-	return []report.Run{run, failed, shrunk, skipped, unjudged}
+	return []report.Run{run, failed, scheduled, skipped, unjudged}
 }
 
 func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
@@ -133,10 +133,9 @@ func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
 		"stormwatch run hung-leader --seed 4"+
 		`</failure>
     </testcase>
-    <testcase classname="stormwatch.virtual.mine" name="hung-leader, seed 4, shrunk" time="1.000">
+    <testcase classname="stormwatch.virtual.mine" name="schedule, seed 4" time="1.000">
       <failure message="freshness: alpha was stale &lt;for 5s&gt; &amp; more" type="freshness">`+
-		"freshness: alpha was stale &lt;for 5s&gt; &amp; more&#xA;the view showed \uFFFD&#xA;Cause: "+
-		"healing later does not help"+
+		"freshness: alpha was stale &lt;for 5s&gt; &amp; more&#xA;the view showed \uFFFD"+
 		"&#xA;again: stormwatch run hung-leader --seed 4&#xA;&#xA;5s for 30s HangDisk(alpha/leader)"+
 		`</failure>
     </testcase>
@@ -155,7 +154,7 @@ func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
 
 func TestDuplicateCaseNamesAreNumbered(t *testing.T) {
 	text := write(t, runs()[2], runs()[2], runs()[1])
-	for _, name := range []string{"hung-leader, seed 4, shrunk", "hung-leader, seed 4, shrunk (2)", "hung-leader, seed 4"} {
+	for _, name := range []string{"schedule, seed 4", "schedule, seed 4 (2)", "hung-leader, seed 4"} {
 		require.Contains(t, text, `name="`+name+`"`)
 	}
 }

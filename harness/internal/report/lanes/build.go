@@ -95,7 +95,7 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 		}
 	}
 	for _, name := range c.Members {
-		cl.members = append(cl.members, memberOf(r, managers, c.Name, name, end))
+		cl.members = append(cl.members, memberOf(r, managers, c, name, end))
 	}
 	for _, commit := range r.Commits {
 		if commit.Cluster == c.Name {
@@ -164,8 +164,8 @@ func endOr(to, end float64) float64 {
 }
 
 // memberOf builds the lane of a member, with its roles, the faults on it, and the managers' watches on it.
-func memberOf(r *report.Record, managers []report.Other, cluster, name string, end float64) memberLane {
-	m := memberLane{name: name}
+func memberOf(r *report.Record, managers []report.Other, c report.Cluster, name string, end float64) memberLane {
+	m, cluster := memberLane{name: name}, c.Name
 	edges := []float64{end}
 	for _, l := range r.Leaders {
 		if l.Cluster == cluster {
@@ -181,9 +181,16 @@ func memberOf(r *report.Record, managers []report.Other, cluster, name string, e
 	}
 	m.roles = splitSegments(edges, func(during span) segment { return roleOf(r, beliefs, cluster, name, during) })
 	for _, f := range r.Faults {
-		if f.Cluster == cluster && slices.Contains(f.On, name) && !slices.Contains(f.LargerSide, name) {
-			m.faults = append(m.faults, newFaultSpan(r, f, len(managers) > 1, end))
+		others := otherSide(f, name)
+		isInMajority := len(others) > 0 && len(f.On)-len(others) > len(c.Members)/2
+		if f.Cluster != cluster || !slices.Contains(f.On, name) || isInMajority {
+			continue
 		}
+		h := newFaultSpan(r, f, len(managers) > 1, end)
+		if isPartial := len(others) > 0 && len(f.On) < len(c.Members); isPartial {
+			h.word += " from " + strings.Join(others, ", ")
+		}
+		m.faults = append(m.faults, h)
 	}
 	for _, manager := range managers {
 		var watches []span
@@ -195,6 +202,14 @@ func memberOf(r *report.Record, managers []report.Other, cluster, name string, e
 		m.watches = append(m.watches, mergeSpans(watches))
 	}
 	return m
+}
+
+// otherSide returns the members from which a partition separates one of its members. It is empty for any other fault.
+func otherSide(f report.Fault, member string) []string {
+	if !slices.Contains(f.Against, member) {
+		return f.Against
+	}
+	return slices.DeleteFunc(slices.Clone(f.On), func(m string) bool { return slices.Contains(f.Against, m) })
 }
 
 // roleOf returns a member's role during a period in which the role did not change. The segment's text is empty if nothing is known about

@@ -32,7 +32,7 @@ func TestFailedProbesAreDrawnAndDescribed(t *testing.T) {
 	require.Equal(t, "For 12 seconds requests to the program kept failing, although etcd could be read: “"+markup+"”.",
 		lanes.Sentence(run))
 	require.Contains(t, lanes.Words(run), "alpha: 12 of 22 probes failed, more than allowed from 18.00s to 30.00s.")
-	require.Contains(t, lanes.Legend([]report.Run{run}), lanes.Key{Class: "unanswered", Words: "probes fail"})
+	require.Contains(t, lanes.Legend(run), lanes.Key{Class: "unanswered", Words: "probes fail"})
 
 	run.Outcome, run.Verdicts, run.Record.Outages = record.Passed, nil, nil
 	require.Equal(t, "All is well: 12 of 22 probes failed, which is within the limit.", lanes.Sentence(run))

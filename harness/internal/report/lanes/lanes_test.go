@@ -84,10 +84,17 @@ func TestFaultIsDrawnOnTargetMembers(t *testing.T) {
 func TestPartitionIsDrawnOnItsSmallerSide(t *testing.T) {
 	r := sample.HungLeader()
 	f := &r.Record.Faults[0]
-	f.Text, f.Word, f.On, f.LargerSide = "Partition", "cut off", []string{"m1", "m3", "m2"}, []string{"m1", "m3"}
+	f.Text, f.Word, f.On, f.Against = "Partition", "cut off", []string{"m1", "m3", "m2"}, []string{"m1", "m3"}
 	picture := render(t, r, lanes.Options{})
 	require.Contains(t, tips(picture), "Partition: m2 is cut off")
 	require.Equal(t, 1, strings.Count(picture, "is cut off"))
+}
+
+func TestPartialPartitionNamesTheOtherSide(t *testing.T) {
+	r := sample.HungLeader()
+	f := &r.Record.Faults[0]
+	f.Text, f.Word, f.On, f.Against = "Partition", "cut off", []string{"m1", "m2"}, []string{"m2"}
+	require.Subset(t, tips(render(t, r, lanes.Options{})), []string{"Partition: m1 is cut off from m2", "Partition: m2 is cut off from m1"})
 }
 
 func TestRepeatedFailureIsMarkedButNotFocused(t *testing.T) {

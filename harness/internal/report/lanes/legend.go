@@ -10,9 +10,9 @@ import (
 // Key is one entry of the legend. Class is the CSS class of its colour sample, and Words is its explanation.
 type Key struct{ Class, Words string }
 
-// Legend returns the legend for the pictures of runs, in the order of the lanes. It includes the entries for requests, locks, probes, work
-// and the cause of a shrunk failure only if one of the runs needs them.
-func Legend(runs []report.Run) []Key {
+// Legend returns the legend for the picture of a run, in the order of the lanes. It includes the entries for requests, locks, probes, work
+// and the cause of a shrunk failure only if the run needs them.
+func Legend(run report.Run) []Key {
 	keys := []Key{
 		{"leads", "leads: a majority follows it"},
 		{"believes", "still believes it leads"},
@@ -28,31 +28,31 @@ func Legend(runs []report.Run) []Key {
 		{"over", "staler than allowed"},
 		{"failure", "a check fails here"},
 	}
-	if slices.ContainsFunc(runs, func(r report.Run) bool { return r.Inevitable != nil }) {
+	if run.Inevitable != nil {
 		keys = append(keys, Key{"inevitable", "the cause: the failure occurs even if all faults are healed at this moment"})
 	}
-	if slices.ContainsFunc(runs, hasRequests) {
+	if hasRequests(run) {
 		keys = append(keys, Key{"series", "requests succeed (dotted: a series)"},
 			Key{"waited", "a request waits"}, Key{"refused", "a request fails"})
 	}
-	if anyManager(hasClaims, runs...) {
+	if anyManager(hasClaims, run) {
 		keys = append(keys, Key{"claim", "a manager claims to own it"},
 			Key{"stands", "an owner's key exists (without a claim: a waiter's)"},
 			Key{"wrongly", "claimed wrongly, or without an owner"})
 	}
-	if anyManager(hasProbes, runs...) {
+	if anyManager(hasProbes, run) {
 		keys = append(keys, Key{"answered", "probes succeed"}, Key{"unanswered", "probes fail"},
 			Key{"outage", "more probes fail than allowed"})
 	}
-	if anyManager(hasWorkLines, runs...) {
+	if anyManager(hasWorkLines, run) {
 		keys = append(keys, Key{"working", "it prints the leader's work"})
 	}
 	return keys
 }
 
-// anyManager reports whether a condition holds for any manager of the runs.
-func anyManager(is func(report.Other) bool, runs ...report.Run) bool {
-	return slices.ContainsFunc(runs, func(r report.Run) bool { return r.Record != nil && slices.ContainsFunc(managersOf(r.Record), is) })
+// anyManager reports whether a condition holds for any manager of a run.
+func anyManager(is func(report.Other) bool, run report.Run) bool {
+	return run.Record != nil && slices.ContainsFunc(managersOf(run.Record), is)
 }
 
 // hasClaims reports whether a manager ever claimed to hold a lock.

@@ -69,8 +69,7 @@ func TestManagerFaultIsDrawnOnProcessLane(t *testing.T) {
 }
 
 func TestLegendOmitsUnusedClaimKeys(t *testing.T) {
-	with, without := lanes.Legend([]report.Run{sample.HungLeader(), sample.TwoOwners()}),
-		lanes.Legend([]report.Run{sample.HungLeader(), {}})
+	with, without := lanes.Legend(sample.TwoOwners()), lanes.Legend(sample.HungLeader())
 	require.Len(t, with, len(without)+3)
 	require.Contains(t, render(t, sample.TwoOwners(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")
 	require.NotContains(t, render(t, sample.HungLeader(), lanes.Options{Standalone: true}), ">claimed wrongly</text>")

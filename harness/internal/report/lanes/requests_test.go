@@ -39,7 +39,7 @@ func TestRequestsAreDrawnAndDescribed(t *testing.T) {
 	require.Contains(t, picture, ">failed after 7s<")
 	require.Contains(t, picture, ">waited 6s<")
 	require.Contains(t, lanes.Words(run), "alpha: of 7 requests, 1 failed and 1 more waited.")
-	require.Contains(t, lanes.Legend([]report.Run{run}), lanes.Key{Class: "waited", Words: "a request waits"})
+	require.Contains(t, lanes.Legend(run), lanes.Key{Class: "waited", Words: "a request waits"})
 
 	alone := render(t, run, lanes.Options{Standalone: true})
 	require.Contains(t, alone, ">a request fails<")
@@ -103,7 +103,7 @@ func TestOldRunOpensWithoutRequests(t *testing.T) {
 	requireWellFormed(t, picture)
 	require.NotContains(t, picture, "request")
 	require.NotContains(t, strings.Join(lanes.Words(runs[0]), "\n"), "request")
-	for _, key := range lanes.Legend(runs) {
+	for _, key := range lanes.Legend(runs[0]) {
 		require.NotContains(t, key.Words, "request")
 	}
 	for _, text := range []string{">hung, still believes it leads<", ">on m2<", ">✗ freshness 14.90s<"} {

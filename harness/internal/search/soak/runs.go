@@ -134,7 +134,7 @@ func (s *Summary) PageRuns(saved []report.Run) (runs []report.Run) {
 			run.Started = cmp.Or(s.Speed.started, run.Started)
 			// A bare run without a file shares its verdicts with other runs, which saves memory.
 			if run.Record != nil || slices.ContainsFunc(run.Verdicts, func(v record.Verdict) bool { return v.Again != "" }) {
-				run.Verdicts = markedLike(run.Verdicts, r)
+				run.Verdicts = markedLike(run, r)
 			}
 			runs = append(runs, run)
 		}
@@ -161,9 +161,9 @@ func (c failureCase) shrunkCopy() (_ report.Run, ok bool) {
 // markedLike returns the verdicts of a saved run, with each failure marked as known or compared with the baseline like its counterpart in
 // r, which comes from the soak's summary. It drops a failure without a counterpart, which occurred only during shrinking and appears
 // in no other output.
-func markedLike(verdicts []record.Verdict, r *harness.Result) (marked []record.Verdict) {
+func markedLike(run report.Run, r *harness.Result) (marked []record.Verdict) {
 	failures := r.Verdicts
-	for _, v := range verdicts {
+	for _, v := range run.Verdicts {
 		i := slices.IndexFunc(failures, func(f record.Verdict) bool { return f.Check == v.Check && rank.Name(f) == rank.Name(v) })
 		switch {
 		case v.Outcome != record.Failed:
@@ -173,7 +173,7 @@ func markedLike(verdicts []record.Verdict, r *harness.Result) (marked []record.V
 			v.Baseline = failures[i].Baseline
 			v.BaselineNote = failures[i].BaselineNote
 			if v.Again = ""; failures[i].Again != "" {
-				v.Again = r.Again // in place of the command that needs the failure's file
+				v.Again = run.Again // in place of the command that needs the failure's file
 			}
 			// The soak's directory does not store these fields. If only some runs had them, the report would claim that the remedies do not
 			// help in the others, and would choose other examples than the summary does.

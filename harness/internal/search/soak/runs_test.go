@@ -52,3 +52,15 @@ func TestPageNeedsNoSoakDirectory(t *testing.T) {
 	executed := report.Run{Seed: 2, Schedule: shrunk, Inevitable: &report.Inevitable{}, Record: &report.Record{}}
 	require.Len(t, s.PageRuns([]report.Run{executed}), len(runs), "a copy with a record replaces the one from the file")
 }
+
+func TestShrunkCopyKeepsItsOwnCommand(t *testing.T) {
+	failure := record.Verdict{Check: "freshness", Outcome: record.Failed}
+	details := &caseDetails{failure: Failure{Check: "freshness"}, group: Group{File: "missing.txt", Again: "try WHOLE"}}
+	s := &Summary{results: []*harness.Result{{Seed: 1, Outcome: record.Failed}}, cases: []failureCase{{1, details}}}
+	shrunk := report.Run{
+		Seed: 1, Again: "try SHRUNK", Verdicts: []record.Verdict{failure}, Inevitable: &report.Inevitable{}, Record: &report.Record{},
+	}
+	runs := s.PageRuns([]report.Run{shrunk})
+	require.Equal(t, "try WHOLE", runs[0].Verdicts[0].Again)
+	require.Equal(t, "try SHRUNK", runs[1].Verdicts[0].Again)
+}

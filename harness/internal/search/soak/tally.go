@@ -127,7 +127,7 @@ func (t *tally) count(dir string, l Line) {
 }
 
 // detailedRuns is for how many runs with the same problems a summary keeps the details. No output shows more.
-const detailedRuns = page.DefaultMost
+const detailedRuns = page.MaxRuns
 
 // addFailure adds a failed run. To save memory in a long soak, a run that no output can show shares the details of an earlier seed with the
 // same problems.
