@@ -52,7 +52,7 @@ func Sentence(run report.Run) string {
 func impact(run report.Run) (sentence string, passed bool) {
 	s := sceneOf(run)
 	if run.Outcome == record.NotJudged || run.Outcome == record.Skipped {
-		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
+		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimRight(run.Cause, ".\n") + ".", false
 	}
 	if run.Job && run.Outcome == record.Passed {
 		return "the job has passed.", true
