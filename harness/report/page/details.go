@@ -30,6 +30,8 @@ type details struct {
 	// Parts are the run's trials or its shrunk copies, and PartsTitle says which.
 	Parts      []*run
 	PartsTitle string
+	// RestOfCause has the lines of the run's cause that Sentence leaves out.
+	RestOfCause string
 	// Parent is the run of which this one is a part, or nil.
 	Parent *run
 }
@@ -58,6 +60,7 @@ func addDetails(all map[string]string, r, parent *run, live bool) error {
 	if parent != nil && r.Outcome == record.Passed && !r.Job {
 		d.Sentence = "The client got back to what it had without a fault."
 	}
+	_, d.RestOfCause, _ = strings.Cut(strings.TrimSpace(r.Cause), "\n")
 	d.sortVerdicts()
 	if err := d.draw(); err != nil {
 		return err

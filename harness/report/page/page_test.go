@@ -66,7 +66,8 @@ func TestTruncatedPagePrefersRunsWithRecords(t *testing.T) {
 }
 
 func TestRunsWithoutARecordHaveARow(t *testing.T) {
-	text := render(t, []report.Run{{Scenario: "s", Outcome: "not judged", Cause: "disk full\n"}}, page.Options{})
+	text := render(t, []report.Run{{Scenario: "s", Outcome: "not judged", Cause: "disk full\ngoroutine 1"}}, page.Options{})
+	require.Contains(t, text, ">goroutine 1</pre>")
 	require.Contains(t, text, "Not judged: disk full.")
 	require.NotContains(t, text, "<svg", "nothing happened of which there could be a picture")
 	require.Contains(t, render(t, nil, page.Options{}), "No runs.")

@@ -52,7 +52,8 @@ func Sentence(run report.Run) string {
 func impact(run report.Run) (sentence string, passed bool) {
 	s := sceneOf(run)
 	if run.Outcome == record.NotJudged || run.Outcome == record.Skipped {
-		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimRight(run.Cause, ".\n") + ".", false
+		cause, _, _ := strings.Cut(run.Cause, "\n") // a dump of all goroutines may follow
+		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(cause, ".") + ".", false
 	}
 	if run.Job && run.Outcome == record.Passed {
 		return "the job has passed.", true
