@@ -54,7 +54,7 @@ func Width(text string) (columns int) {
 // fitCell shortens a text to a width. If its longest word, such as a key, is long enough, only that word loses its middle. Otherwise the
 // text loses its end.
 func fitCell(text string, columns int) string {
-	const leastWord = 10
+	const leastWord = 14
 	excess := Width(text) - columns
 	if excess <= 0 {
 		return text

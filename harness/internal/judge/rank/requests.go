@@ -28,7 +28,7 @@ func RequestLines(t *record.RequestTable, width int) string {
 		rows = append(rows, []string{fmt.Sprintf("%9s", format.Seconds(row.AtMs)), row.Source, request, row.Member, row.Result})
 	}
 	// These are the widths below which a column is not shortened. The result is the last column to be shortened.
-	least := []int{12, 22, 31, 8, 20}
+	least := []int{12, 22, 34, 8, 20}
 	lines := slices.Concat([]string{t.Heading}, format.Fit(rows, least, width), []string{t.Note})
 	return strings.Trim(strings.Join(lines, "\n"), "\n")
 }

@@ -34,7 +34,8 @@ func TestLongRequestsFitIn120Columns(t *testing.T) {
 
 func TestOnlyTheKeyOfALongRequestIsShortened(t *testing.T) {
 	table := &record.RequestTable{Rows: []record.RequestRow{{
-		Source: "elector.go:187", Request: "Watch stream breaks /gocron/the/elector/71b9dc6acfac4202", Member: "m1", Result: "connection failed",
+		Source: "elector.go:187", Request: "Watch stream breaks /gocron/the/elector/71b9dc6acfac4202",
+		Member: "m1", Result: "connection failed",
 	}}}
 	require.Contains(t, RequestLines(table, 86), "  Watch stream breaks /gocron/…r/…4202  m1  connection failed")
 }
