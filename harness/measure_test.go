@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -119,7 +120,11 @@ func TestStaleEndLeavesTheLastFaultWithoutATime(t *testing.T) {
 	requireRecovery := func(w *harness.World, i *harness.Injection) { i.RequireRecovery(w.Cluster("alpha")) }
 
 	t.Run("in a scenario", func(t *testing.T) { require.Negative(t, run(t, requireRecovery, false).Recovery) })
-	t.Run("an earlier fault keeps its time", func(t *testing.T) { require.Positive(t, run(t, requireRecovery, true).Recovery) })
+	t.Run("an earlier fault keeps its time", func(t *testing.T) {
+		r := run(t, requireRecovery, true)
+		require.False(t, check.EndsUnrecovered(r.Record, "alpha", r.Record.Faults[1].From))
+		require.Negative(t, r.Recovery, "the run reports its longest recovery, which is that from the later fault")
+	})
 	t.Run("in a benchmark", func(t *testing.T) {
 		m := bench.Of(run(t, measure, false))
 		require.Negative(t, m.Took)
