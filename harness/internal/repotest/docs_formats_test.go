@@ -193,8 +193,8 @@ func TestDocumentedFormatsMatchRealOutput(t *testing.T) {
 func TestDocumentedFormatsHaveAllFields(t *testing.T) {
 	var source strings.Builder
 	for _, file := range []string{
-		"result.go", "record/verdict.go", "internal/judge/harm.go", "report/run.go", "report/managed.go", "report/effects.go",
-		"internal/search/soak/line.go", "internal/search/soak/summary.go", "internal/search/soak/params.go",
+		"result.go", "record/verdict.go", "record/requests.go", "internal/judge/harm.go", "report/run.go", "report/managed.go",
+		"report/effects.go", "internal/search/soak/line.go", "internal/search/soak/summary.go", "internal/search/soak/params.go",
 		"internal/judge/check/margins.go", "internal/search/shrink/json.go", "bench/series.go", "internal/model/clause/clause.go",
 	} {
 		source.WriteString(readRepoFile(t, "harness/"+file))
