@@ -30,7 +30,7 @@ func TestSoakSavesOneScheduleForAnOldProblem(t *testing.T) {
 	files, err := filepath.Glob("my night/failures/*")
 	require.NoError(t, err)
 	require.Equal(t, []string{"my night/failures/no-crash-dying-3.txt"}, files)
-	rows := regexp.MustCompile(`class="faults">[A-Z]\w+(, [\w ]+)*</a>`).FindAllString(readText(t, "soak.html"), -1)
+	rows := regexp.MustCompile(`href="#run=\d">[A-Z]\w+(, [\w ]+)*</a>`).FindAllString(readText(t, "soak.html"), -1)
 	require.Len(t, rows, 3)
 
 	advice := regexp.MustCompile(`as a regression test, run:\n  (.*)\n`).FindAllStringSubmatch(got.stdout, -1)
