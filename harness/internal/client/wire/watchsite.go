@@ -15,7 +15,7 @@ import (
 const (
 	// Searching the stacks of all goroutines is costly, so a client gets firstLookups, and one more for each lookupInterval of the run.
 	firstLookups   = 32
-	lookupInterval = 100 * time.Millisecond
+	lookupInterval = time.Second
 	// maxWatchSites is how many watches are remembered.
 	maxWatchSites = 256
 )
