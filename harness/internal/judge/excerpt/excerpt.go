@@ -136,7 +136,8 @@ func (h history) milestones(related []delivery.Request) (shown []delivery.Reques
 		for range maxRows {
 			choose(last(func(q delivery.Request) bool {
 				isOldTrouble := q.IsTroubled() && slices.ContainsFunc(related, func(later delivery.Request) bool {
-					return !later.IsTroubled() && isSameCall(q, later) && q.At < later.At && later.At < h.since
+					isBeforeFailure := q.At < later.At && later.At < h.since
+					return isBeforeFailure && !later.IsTroubled() && isSameCall(q, later)
 				})
 				return !isOldTrouble && !slices.ContainsFunc(chosen, func(i int) bool { return isAlike(q, related[i]) })
 			}))
@@ -154,7 +155,8 @@ func isSameLine(a, b delivery.Request) bool { return a.Site == b.Site }
 func isSameCall(a, b delivery.Request) bool { return isSameLine(a, b) && a.Method == b.Method }
 
 func isSameOutcome(a, b delivery.Request) bool {
-	return isSameCall(a, b) && a.IsTroubled() == b.IsTroubled() && a.Failed == b.Failed && (!a.Failed || a.Result == b.Result)
+	isSameError := a.Failed == b.Failed && (!a.Failed || a.Result == b.Result)
+	return isSameCall(a, b) && a.IsTroubled() == b.IsTroubled() && isSameError
 }
 
 // flood returns the largest series of each call that makes up a good part of a flood.
@@ -198,8 +200,8 @@ func (h history) withCause(flood []delivery.Request) []delivery.Request {
 	}
 	first := flood[0]
 	for _, q := range slices.Backward(h.log.Requests) {
-		isJustBefore := q.Done <= first.At && first.At-q.Done <= retryPause
-		if q.Failed && isJustBefore && slices.ContainsFunc(first.Keys, q.Touches) && !isSameOutcome(q, first) {
+		failedJustBefore := q.Failed && q.Done <= first.At && first.At-q.Done <= retryPause
+		if failedJustBefore && slices.ContainsFunc(first.Keys, q.Touches) && !isSameOutcome(q, first) {
 			return append([]delivery.Request{q}, flood...)
 		}
 	}
